@@ -12,6 +12,7 @@ import { GroupMetrics, type ReadableOffsets } from "./group-metrics.ts";
 import { GroupShard } from "./group-shard.ts";
 import type { GroupContext } from "./group-store.ts";
 import { LedShards } from "./shard/led-shards.ts";
+import { LoadTurns } from "./shard/load-turns.ts";
 import type { LedLog, LoadStats } from "./shard/partition-journal.ts";
 import type { GroupImage } from "./state/group-image.ts";
 
@@ -71,6 +72,7 @@ export class GroupCoordinator {
       settings,
       metrics: this.#metrics,
       pacedClock: this.#shards.pacedClock,
+      loadTurns: new LoadTurns(clock),
       heartbeatIntervalMs: () => this.heartbeatIntervalMs(),
       image: () => deps.image(),
     };

@@ -7,6 +7,7 @@ import { BrokerError } from "../../proto/errors.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { CoordinatorSettings } from "./coordinator-settings.ts";
 import type { GroupMetrics } from "./group-metrics.ts";
+import type { LoadTurns } from "./shard/load-turns.ts";
 import type { PacedClock } from "./shard/paced-clock.ts";
 import type { LedLog } from "./shard/partition-journal.ts";
 import { type Decide, type ShardEvents, ShardStore } from "./shard/shard-store.ts";
@@ -23,6 +24,7 @@ export interface GroupContext {
   readonly metrics: GroupMetrics;
   /** For deadlines of members. Call `run` after setting one. */
   readonly pacedClock: PacedClock;
+  readonly loadTurns: LoadTurns;
   /** The interval for members of the consumer protocol, which depends on the number of members. */
   heartbeatIntervalMs(): number;
   image(): MetadataImage;
@@ -42,6 +44,7 @@ export class GroupStore extends ShardStore<GroupTable, GroupRecord, undefined, S
       pendingMax: limits.groupChangesPendingMax,
       clock,
       codecs,
+      loadTurns: context.loadTurns,
       logger,
       halt,
       events,

@@ -126,15 +126,17 @@ export function* readTimestamps(
  */
 export function* readBatches(bytes: Uint8Array, codecs: Codecs): Generator<ReadBatch, void, undefined> {
   for (const { at } of walkBatches(bytes)) {
-    const facts = batchFacts(bytes, at);
-    if (!verifyCrc(bytes, at, codecs)) {
-      throw new BrokerError(
-        "CORRUPT_MESSAGE",
-        `the batch of offset ${facts.baseOffset} has a wrong checksum`,
-      );
-    }
-    yield { ...facts, records: readRecords(bytes, at, codecs) };
+    checkBatch(bytes, at, codecs);
+    yield { ...batchFacts(bytes, at), records: readRecords(bytes, at, codecs) };
   }
+}
+
+/** Throws BrokerError if the whole batch at `at` has an older format or a wrong checksum. */
+export function checkBatch(bytes: Uint8Array, at: number, codecs: Codecs): void {
+  checkMagic(bytes, at);
+  if (verifyCrc(bytes, at, codecs)) return;
+  const text = `the batch of offset ${batch.baseOffset(bytes, at)} has a wrong checksum`;
+  throw new BrokerError("CORRUPT_MESSAGE", text);
 }
 
 /** Throws BrokerError UNSUPPORTED_COMPRESSION_TYPE for the numbers 5 to 7. */

@@ -10,6 +10,7 @@ import { bytesOf, settle, TurnClock } from "../../../test/support/coordinator/gr
 import { MemoryPartition } from "../../../test/support/coordinator/memory-partition.ts";
 import type { Journal, JournalEntry, JournalEvents } from "../../machine/state-machine.ts";
 import { packInTransaction, packRecord, unpackRecord, unpackTransaction } from "./coordinator-topic.ts";
+import { LoadTurns } from "./load-turns.ts";
 import { type LedLog, PartitionJournal } from "./partition-journal.ts";
 
 // ---- The contract ----
@@ -41,7 +42,14 @@ class Node {
     const { promise, resolve } = Promise.withResolvers<void>();
     const clock = new TurnClock();
     const onLoaded = (): void => resolve();
-    this.journal = new PartitionJournal({ log, clock, codecs: realCodecs, onLoaded, onEnded: () => {} });
+    this.journal = new PartitionJournal({
+      log,
+      clock,
+      loadTurns: new LoadTurns(clock),
+      codecs: realCodecs,
+      onLoaded,
+      onEnded: () => {},
+    });
     this.journal.start({
       onCommitted: (entries) => this.deliver(entries),
       onSnapshot: () => {},
@@ -118,6 +126,7 @@ function committedOf(partition: MemoryPartition): JournalEntry[] {
   new PartitionJournal({
     log: committedView(partition),
     clock,
+    loadTurns: new LoadTurns(clock),
     codecs: realCodecs,
     onLoaded: ignore,
     onEnded: ignore,
@@ -168,11 +177,12 @@ class Loading {
     this.partition = partition;
   }
 
-  async begin(): Promise<void> {
+  async begin(loadTurns = new LoadTurns(this.clock)): Promise<void> {
     const log = this.partition.lead();
     this.journal = new PartitionJournal({
       log,
       clock: this.clock,
+      loadTurns,
       codecs: realCodecs,
       onLoaded: ({ records }) => void this.events.push(`loaded ${records}`),
       onEnded: (reason) => void this.events.push(`ended: ${reason}`),
@@ -326,6 +336,23 @@ describe("loading a partition", () => {
     loading.partition.put({ records, compression: "zstd" });
     await loading.begin();
     expect(loading.keys).toBe("a@0");
+  });
+
+  it("many partitions together read no more in a turn than one", async () => {
+    const clock = new TurnClock();
+    const turns: (() => void)[] = [];
+    clock.endOfTurn = (run) => void turns.push(run);
+    const loadTurns = new LoadTurns(clock);
+    const all = Array.from({ length: 5 }, () => new Loading());
+    const records = [{ key: bytesOf("key"), value: bytesOf("v".repeat(200_000)), timestamp: 1 }];
+    for (const { partition } of all.slice(0, 3)) partition.put({ records });
+    await Promise.all(all.map((loading) => loading.begin(loadTurns)));
+    const loaded: number[] = [];
+    while (turns.length > 0) {
+      for (const run of turns.splice(0)) run();
+      loaded.push(all.filter(({ events }) => events.includes("leads")).length);
+    }
+    expect(loaded).toEqual([1, 2, 3, 5]);
   });
 
   it("reads a long log in many turns, each record once", async () => {

@@ -4,25 +4,17 @@
 //
 // Invariants: the machine gets entries in the order of their offsets, each once, none above the high
 // watermark. When the log cannot be read or another broker leads, the journal ends permanently. The next
-// leadership reads the log again.
+// leadership reads the log again. Loading skips records that later ones replace (loaded-entries.ts).
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
 import { buildBatch } from "../../../proto/batch/build.ts";
-import { buildEndTransactionMarker, readControlRecord } from "../../../proto/batch/control.ts";
-import { type ReadBatch, readBatches } from "../../../proto/batch/read.ts";
+import { buildEndTransactionMarker } from "../../../proto/batch/control.ts";
 import { BrokerError, ProtocolError } from "../../../proto/errors.ts";
 import type { TransactionEnd } from "../../../proto/peer/peer-api.ts";
 import type { AppendResult, Journal, JournalEntry, JournalEvents } from "../../machine/state-machine.ts";
-import {
-  type ProducerIdentity,
-  packInTransaction,
-  packRecord,
-  unpackRecord,
-  unpackTransaction,
-} from "./coordinator-topic.ts";
-
-/** How much to read per turn while loading: about 10 ms of work, so that the process stays responsive. */
-const loadBytesPerTurn = 256 * 1024;
+import { type ProducerIdentity, unpackRecord, unpackTransaction } from "./coordinator-topic.ts";
+import { type LoadTurns, loadBytesPerTurn } from "./load-turns.ts";
+import { LoadedEntries } from "./loaded-entries.ts";
 
 /** A partition that this broker leads, during one leadership. */
 export interface LedLog {
@@ -74,6 +66,7 @@ interface PartitionJournalOptions {
   readonly log: LedLog;
   readonly clock: Clock;
   readonly codecs: Codecs;
+  readonly loadTurns: LoadTurns;
   /** Called once the machine has all records of the log and leads. */
   onLoaded(stats: LoadStats): void;
   /** Called if the journal stops on its own. */
@@ -112,9 +105,13 @@ export class PartitionJournal implements Journal {
 
   /** Starts to load. `machine` gets its first event after this call. */
   start(machine: JournalEvents): void {
+    const { loadTurns } = this.#options;
     this.#machine = machine;
-    this.#stopWatching = this.#log.watch(() => this.#advance());
-    this.#scheduleAdvance();
+    this.#stopWatching = this.#log.watch(() => {
+      if (this.#state === "loading") loadTurns.add(this.#loadStep);
+      else this.#advance();
+    });
+    loadTurns.add(this.#loadStep);
   }
 
   /** Ends the journal without calling `onEnded`. */
@@ -148,6 +145,12 @@ export class PartitionJournal implements Journal {
     });
   }
 
+  readonly #loadStep = (): number => {
+    const before = this.#bytes;
+    this.#advance();
+    return this.#bytes - before;
+  };
+
   #advance(): void {
     if (this.#state === "ended") return;
     if (!this.#log.isLeader) {
@@ -164,9 +167,13 @@ export class PartitionJournal implements Journal {
   }
 
   #load(): void {
+    const { codecs, loadTurns } = this.#options;
     const bytes = this.#log.read(this.#position, loadBytesPerTurn);
     if (bytes.length > 0) {
-      this.#machine?.onCommitted(this.#entriesIn(bytes));
+      const { entries, nextOffset, recordCount } = new LoadedEntries(bytes, this.#position, codecs);
+      this.#machine?.onCommitted(entries);
+      this.#position = nextOffset;
+      this.#records += recordCount;
       this.#bytes += bytes.length;
     }
     // The machine may have stopped the journal.
@@ -175,31 +182,7 @@ export class PartitionJournal implements Journal {
     const isAtGap = bytes.length === 0 && this.#log.highWatermark >= this.#loadEnd;
     if (this.#position >= this.#loadEnd || isAtGap) this.#lead();
     // At the high watermark, wait for the log to report that it has moved.
-    else if (bytes.length > 0) this.#scheduleAdvance();
-  }
-
-  #entriesIn(bytes: Uint8Array): JournalEntry[] {
-    const entries: JournalEntry[] = [];
-    for (const batch of readBatches(bytes, this.#options.codecs)) {
-      if (batch.nextOffset > this.#position) this.#takeEntries(batch, entries);
-    }
-    this.#records += entries.length;
-    return entries;
-  }
-
-  #takeEntries(batch: ReadBatch, into: JournalEntry[]): void {
-    const { leaderEpoch: epoch, isControl, records, nextOffset } = batch;
-    for (const { offset, timestamp, key, value } of records) {
-      if (key === null || offset < this.#position) continue;
-      const packed = isControl ? packMarker(batch, { key, value }) : packRecord({ key, value });
-      if (packed === null) continue;
-      const isInTransaction = batch.isTransactional && !isControl;
-      into.push({
-        envelope: { offset, epoch, timestamp },
-        value: isInTransaction ? packInTransaction({ ...batch, marker: null }, packed) : packed,
-      });
-    }
-    this.#position = nextOffset;
+    else if (bytes.length > 0) loadTurns.add(this.#loadStep);
   }
 
   #lead(): void {
@@ -259,20 +242,5 @@ function buildJournalBatch(records: readonly Uint8Array[], timestamp: number, co
     producerId,
     producerEpoch,
     isTransactional: true,
-  });
-}
-
-/** Null for other kinds of control record. */
-function packMarker(
-  { producerId, producerEpoch }: ReadBatch,
-  record: { readonly key: Uint8Array; readonly value: Uint8Array | null },
-): Uint8Array | null {
-  const marker = readControlRecord(record);
-  if (marker.type !== "commit" && marker.type !== "abort") return null;
-  const { type, coordinatorEpoch } = marker;
-  return packInTransaction({
-    producerId,
-    producerEpoch,
-    marker: { isCommit: type === "commit", coordinatorEpoch },
   });
 }

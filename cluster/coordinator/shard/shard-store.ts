@@ -4,6 +4,7 @@
 //
 // Invariants: no request is served before all records of the log are loaded. When the leadership is over,
 // or the log fails, every waiting request gets NOT_COORDINATOR, and the store is not used again.
+
 import type { Clock } from "../../../base/ports/clock.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
 import type { Log } from "../../../base/ports/log.ts";
@@ -11,6 +12,7 @@ import { withTimeout } from "../../../base/with-timeout.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import { MachineRuntime } from "../../machine/runtime.ts";
 import type { Decision, Moment, StateMachine } from "../../machine/state-machine.ts";
+import type { LoadTurns } from "./load-turns.ts";
 import { type LedLog, type LoadStats, PartitionJournal } from "./partition-journal.ts";
 
 export interface ShardEvents {
@@ -31,6 +33,7 @@ interface ShardStoreOptions<State, Rec, Change, Written> {
   readonly pendingMax: number;
   readonly clock: Clock;
   readonly codecs: Codecs;
+  readonly loadTurns: LoadTurns;
   readonly logger: Log;
   readonly halt: (reason: string) => never;
   readonly events: ShardEvents;
@@ -68,6 +71,7 @@ export class ShardStore<State, Rec, Change, Written> {
       log,
       clock,
       codecs,
+      loadTurns: options.loadTurns,
       onLoaded: (stats) => events.onLoaded(stats),
       onEnded: (reason) => {
         this.#runtime.close();

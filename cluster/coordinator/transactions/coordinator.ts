@@ -11,6 +11,7 @@ import { transactionsTopic } from "../../metadata/internal-topics.ts";
 import { metadataVersionOf, requiredVersion } from "../../metadata/metadata-version.ts";
 import type { ProducerIdentity } from "../shard/coordinator-topic.ts";
 import { LedShards } from "../shard/led-shards.ts";
+import { LoadTurns } from "../shard/load-turns.ts";
 import type { LedLog } from "../shard/partition-journal.ts";
 import type { InitRequest } from "./decisions.ts";
 import { MarkerSender } from "./marker-sender.ts";
@@ -116,6 +117,7 @@ export class TransactionCoordinator {
       metrics: this.#metrics,
       markers: this.#markers,
       pacedClock: this.#shards.pacedClock,
+      loadTurns: new LoadTurns(clock),
       expirationMs: settings.expirationMs,
       newProducerId: () => deps.newProducerId(),
     };

@@ -11,6 +11,7 @@ import type { TxnPartition } from "../../../proto/peer/peer-api.ts";
 import type { ProducerIdentity } from "../shard/coordinator-topic.ts";
 import { DeadlineQueue, type Timed } from "../shard/deadline-queue.ts";
 import type { Shard } from "../shard/led-shards.ts";
+import type { LoadTurns } from "../shard/load-turns.ts";
 import type { PacedClock } from "../shard/paced-clock.ts";
 import type { LedLog, LoadStats } from "../shard/partition-journal.ts";
 import { ShardStore } from "../shard/shard-store.ts";
@@ -52,6 +53,7 @@ export interface TransactionContext {
   readonly markers: MarkerSender;
   /** For the timeouts of transactions. Call `run` after setting one. */
   readonly pacedClock: PacedClock;
+  readonly loadTurns: LoadTurns;
   readonly expirationMs: number;
   newProducerId(): Promise<number>;
 }
@@ -105,6 +107,7 @@ export class TransactionShard implements Shard {
       pendingMax: limits.transactionChangesPendingMax,
       clock,
       codecs,
+      loadTurns: context.loadTurns,
       logger,
       halt,
       events: {
