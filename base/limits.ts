@@ -166,7 +166,7 @@ export const limits = {
   groupChangesPendingMax: 20_000,
   /** Members of one shard that wait for the end of a rebalance. */
   groupRequestsWaitingMax: 100_000,
-  /** Series of consumer lag that a broker exports. */
+  /** Series of consumer lag that a broker exports. Each further group gets one. */
   groupLagSeriesMax: 10_000,
   /** Length of a group id in UTF-8. */
   groupIdBytesMax: 1_024,

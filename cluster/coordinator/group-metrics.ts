@@ -2,11 +2,13 @@
 // the metrics.
 import { lagOf } from "../../base/lag.ts";
 import { limits } from "../../base/limits.ts";
-import type { Counter, Histogram, Metrics, Observation } from "../../base/ports/metrics.ts";
+import type { Counter, Histogram, Labels, Metrics, Observation } from "../../base/ports/metrics.ts";
 import { consumerProtocolType, decodeAssignment } from "../../proto/kafka/consumer-protocol.ts";
 import type { GroupImage } from "./state/group-image.ts";
 
 const loadMsBuckets = [1, 5, 20, 100, 500, 1_000, 5_000, 20_000];
+/** Members write their own assignments, so reading those of all groups is bounded. */
+const assignmentItemsMax = 100_000;
 
 export interface ReadableOffsets {
   readonly logStartOffset: number;
@@ -44,6 +46,10 @@ export class GroupMetrics {
     metrics.observed("kafka_consumergroup_lag", lagHelp, labels, () => lags(observed));
     const offsetHelp = "Committed offset of a group";
     metrics.observed("kafka_consumergroup_current_offset", offsetHelp, labels, () => offsets(observed));
+    const omittedHelp = "Partitions of a group that have no series in kafka_consumergroup_lag";
+    metrics.observed("ottla_groups_lag_omitted_partitions", omittedHelp, ["consumergroup"], () =>
+      omissions(observed),
+    );
   }
 
   countRebalance(): void {
@@ -67,22 +73,19 @@ function countByState(states: Iterable<string>): Observation[] {
 }
 
 interface GroupPartition {
-  readonly labels: { consumergroup: string; topic: string; partition: string };
+  readonly topic: string;
   readonly partition: number;
   /** -1 if none is committed. */
   readonly offset: number;
 }
 
-function* committedPartitions({ groups }: ObservedGroups): Generator<GroupPartition> {
-  let count = 0;
-  for (const { groupId: consumergroup, offsets } of groups()) {
-    for (const [topic, partitions] of offsets) {
-      for (const [partition, { offset }] of partitions) {
-        if (count++ >= limits.groupLagSeriesMax) return;
-        yield { labels: { consumergroup, topic, partition: String(partition) }, partition, offset };
-      }
-    }
-  }
+function labelsOf(consumergroup: string, { topic, partition }: GroupPartition): Labels {
+  return { consumergroup, topic, partition: String(partition) };
+}
+
+function* committedPartitions({ offsets }: GroupImage): Generator<GroupPartition> {
+  for (const [topic, partitions] of offsets)
+    for (const [partition, { offset }] of partitions) yield { topic, partition, offset };
 }
 
 function* assignmentsOf({ classic, consumer }: GroupImage): Generator<[string, readonly number[]]> {
@@ -98,39 +101,66 @@ function* assignmentsOf({ classic, consumer }: GroupImage): Generator<[string, r
       if (names.has(topicId)) yield [names.get(topicId)!, partitions];
 }
 
-/** Assigned partitions without a commit. Members write their own assignments, so the search is bounded. */
-function* uncommittedPartitions({ groups }: ObservedGroups): Generator<GroupPartition> {
-  let left = 2 * limits.groupLagSeriesMax;
-  for (const group of groups()) {
-    const seen = new Set<string>();
-    for (const [topic, partitions] of assignmentsOf(group)) {
-      if (left-- <= 0) return;
-      for (const partition of partitions) {
-        if (left-- <= 0) return;
-        const key = `${partition} ${topic}`;
-        if (group.offsets.get(topic)?.has(partition) || seen.has(key)) continue;
-        seen.add(key);
-        const labels = { consumergroup: group.groupId, topic, partition: String(partition) };
-        yield { labels, partition, offset: -1 };
-      }
+/** Assigned partitions without a commit. */
+function* uncommittedPartitions(group: GroupImage, budget: { left: number }): Generator<GroupPartition> {
+  if (budget.left <= 0) return;
+  const seen = new Set<string>();
+  for (const [topic, partitions] of assignmentsOf(group)) {
+    if (budget.left-- <= 0) return;
+    for (const partition of partitions) {
+      if (budget.left-- <= 0) return;
+      if (group.offsets.get(topic)?.has(partition)) continue;
+      const key = `${partition} ${topic}`;
+      if (!seen.has(key)) yield { topic, partition, offset: -1 };
+      seen.add(key);
     }
   }
 }
 
-function* offsets(observed: ObservedGroups): Generator<Observation> {
-  for (const { labels, offset } of committedPartitions(observed)) yield { labels, value: offset };
+function* offsets({ groups }: ObservedGroups): Generator<Observation> {
+  let left = limits.groupLagSeriesMax;
+  for (const group of groups()) {
+    for (const at of committedPartitions(group)) {
+      if (left-- <= 0) return;
+      yield { labels: labelsOf(group.groupId, at), value: at.offset };
+    }
+  }
+}
+
+interface GroupLag {
+  readonly groupId: string;
+  readonly shown: readonly { readonly at: GroupPartition; readonly lag: number }[];
+  /** Partitions that are beyond the limit, or have no replica on this broker. */
+  readonly omitted: number;
+}
+
+/** Beyond the limit, a group still shows the partition with its largest lag, so that alerts cover it. */
+function* groupLags(observed: ObservedGroups): Generator<GroupLag> {
+  const budget = { left: assignmentItemsMax };
+  let seriesLeft = limits.groupLagSeriesMax;
+  for (const group of observed.groups()) {
+    const partitions = [...committedPartitions(group), ...uncommittedPartitions(group, budget)];
+    let shown: GroupLag["shown"][number][] = [];
+    for (const at of partitions) {
+      const log = observed.readableOffsets(at.topic, at.partition);
+      if (log === null) continue;
+      const { logStartOffset, highWatermark } = log;
+      const lag = lagOf({ offset: at.offset, logStartOffset, highWatermark, isAssigned: true });
+      if (lag !== null) shown.push({ at, lag });
+    }
+    if (shown.length > seriesLeft)
+      shown = shown.sort((one, other) => other.lag - one.lag).slice(0, Math.max(1, seriesLeft));
+    seriesLeft -= shown.length;
+    yield { groupId: group.groupId, shown, omitted: partitions.length - shown.length };
+  }
 }
 
 function* lags(observed: ObservedGroups): Generator<Observation> {
-  let count = 0;
-  for (const partitionsOf of [committedPartitions, uncommittedPartitions]) {
-    for (const { labels, partition, offset } of partitionsOf(observed)) {
-      if (count++ >= limits.groupLagSeriesMax) return;
-      const log = observed.readableOffsets(labels.topic, partition);
-      if (log === null) continue;
-      const { logStartOffset, highWatermark } = log;
-      const value = lagOf({ offset, logStartOffset, highWatermark, isAssigned: true });
-      if (value !== null) yield { labels, value };
-    }
-  }
+  for (const { groupId, shown } of groupLags(observed))
+    for (const { at, lag } of shown) yield { labels: labelsOf(groupId, at), value: lag };
+}
+
+function* omissions(observed: ObservedGroups): Generator<Observation> {
+  for (const { groupId, omitted } of groupLags(observed))
+    if (omitted > 0) yield { labels: { consumergroup: groupId }, value: omitted };
 }
