@@ -7,6 +7,7 @@ import type { Metrics } from "../../base/ports/metrics.ts";
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { offsetsTopic } from "../metadata/internal-topics.ts";
+import { forgetUnusedRegexes } from "./consumer/regexes.ts";
 import { type CoordinatorSettings, heartbeatIntervalFor } from "./coordinator-settings.ts";
 import { GroupMetrics, type ReadableOffsets } from "./group-metrics.ts";
 import { GroupShard } from "./group-shard.ts";
@@ -172,6 +173,7 @@ export class GroupCoordinator {
       if (this.#isStopped) return;
       await offsets.expire();
     }
+    forgetUnusedRegexes(this.#committedGroups());
   }
 
   // ---- For metrics ----

@@ -10,7 +10,7 @@ import { limits } from "../../../base/limits.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { MetadataImage } from "../../metadata/image.ts";
 import { isInternalTopic } from "../../metadata/internal-topics.ts";
-import type { ConsumerGroupImage, ConsumerMember, ResolvedRegex } from "../state/group-image.ts";
+import type { ConsumerGroupImage, ConsumerMember, GroupImage, ResolvedRegex } from "../state/group-image.ts";
 import type { ConsumerContext, ConsumerDraft } from "./consumer-draft.ts";
 import { expandedSize } from "./regex-size.ts";
 import { equalNames } from "./subscriptions.ts";
@@ -35,6 +35,14 @@ const cache = new Map<string, CachedRegex>();
 /** Throws INVALID_REGULAR_EXPRESSION. */
 export function checkRegex(regex: string): void {
   cachedRegex(regex);
+}
+
+/** Drops the expressions that none of `groups` uses. Each holds a list of all topics of its time. */
+export function forgetUnusedRegexes(groups: Iterable<GroupImage>): void {
+  if (cache.size === 0) return;
+  const unused = new Set(cache.keys());
+  for (const { consumer } of groups) for (const regex of consumer?.regexes.keys() ?? []) unused.delete(regex);
+  for (const regex of unused) cache.delete(regex);
 }
 
 /** Returns the matching names, sorted. Throws INVALID_REGULAR_EXPRESSION. */

@@ -3,9 +3,11 @@
 import { javaHash } from "./coordinator-topic.ts";
 
 const bucketBits = 10;
+/** Shared, because a thousand empty maps take 200 KB. */
+const emptyBucket: ReadonlyMap<string, never> = new Map<string, never>();
 
 /** Maps that no one else holds. They may be changed in place. */
-export type OwnedMaps = Set<unknown>;
+export type OwnedMaps = WeakSet<object>;
 
 /** The map itself if it is owned, else an owned copy. */
 export function ownedMap<K, V>(map: ReadonlyMap<K, V>, owned: OwnedMaps): Map<K, V> {
@@ -25,7 +27,7 @@ export class BucketTable<Value> {
   }
 
   static empty<Value>(): BucketTable<Value> {
-    return new BucketTable<Value>(new Array(1 << bucketBits).fill(new Map()), 0);
+    return new BucketTable<Value>(new Array(1 << bucketBits).fill(emptyBucket), 0);
   }
 
   get(id: string): Value | null {
@@ -43,11 +45,11 @@ export class BucketTable<Value> {
     for (const [id, value] of changes) {
       const index = bucketOf(id);
       const bucket = ownedMap(buckets[index]!, owned);
-      buckets[index] = bucket;
       const sizeBefore = bucket.size;
       if (value === null) bucket.delete(id);
       else bucket.set(id, value);
       size += bucket.size - sizeBefore;
+      buckets[index] = bucket.size === 0 ? emptyBucket : bucket;
     }
     return new BucketTable(buckets, size);
   }

@@ -1,5 +1,6 @@
 // test: the deadline queue returns each item once, when its latest deadline has passed.
 import { describe, expect, it } from "vitest";
+import { isCollected } from "../../../test/support/is-collected.ts";
 import { DeadlineQueue, type Timed } from "./deadline-queue.ts";
 
 interface Item extends Timed {
@@ -19,6 +20,19 @@ describe("a deadline queue", () => {
       queue.schedule({ name, dueMs });
     expect([takeAll(queue, 9), takeAll(queue, 20), takeAll(queue, 100)]).toEqual(["", "a b", "c"]);
     expect(queue.isEmpty).toBe(true);
+  });
+
+  it("lets go of removed items without being polled, and keeps the others", async () => {
+    const queue = new DeadlineQueue<Item>();
+    queue.schedule({ name: "kept", dueMs: 20 });
+    const [removed] = [10, 30].map((dueMs) => {
+      const item: Item = { name: "removed", dueMs };
+      queue.schedule(item);
+      queue.remove(item);
+      return new WeakRef(item);
+    });
+    await expect.poll(() => isCollected(removed!)).toBe(true);
+    expect(takeAll(queue, 100)).toBe("kept");
   });
 
   it("follows items that are postponed, brought forward or removed", () => {

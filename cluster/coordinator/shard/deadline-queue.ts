@@ -33,6 +33,10 @@ export class DeadlineQueue<T extends Timed> {
 
   remove(item: T): void {
     this.#queued.delete(item);
+    // Outdated entries keep their items alive, and nobody polls an empty queue.
+    if (this.#heap.size <= 2 * this.#queued.size) return;
+    this.#heap.takeUnless(() => false);
+    for (const [queued, dueMs] of this.#queued) this.#heap.push({ dueMs, item: queued });
   }
 
   /** Removes and returns the first item that is due; null if none is. */
@@ -43,7 +47,7 @@ export class DeadlineQueue<T extends Timed> {
       this.#heap.pop();
       const { item } = first;
       if (this.#queued.get(item) !== first.dueMs) continue;
-      this.#queued.delete(item);
+      this.remove(item);
       if (item.dueMs <= nowMs) return item;
       this.schedule(item);
     }

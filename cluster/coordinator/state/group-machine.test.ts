@@ -3,11 +3,13 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { groupRecord } from "../../../test/support/coordinator/group-records.ts";
+import { isCollected } from "../../../test/support/is-collected.ts";
+import { silentLog } from "../../../test/support/silent-log.ts";
 import type { ReplayEntry } from "../../machine/state-machine.ts";
 import type { OwnedMaps } from "../shard/bucket-table.ts";
 import { unpackRecord } from "../shard/coordinator-topic.ts";
 import type { GroupImage, GroupRecord, StoredOffset, WrittenRecord } from "./group-image.ts";
-import { type GroupTable, noGroups, replayGroupRecords } from "./group-machine.ts";
+import { createGroupMachine, type GroupTable, noGroups, replayGroupRecords } from "./group-machine.ts";
 import { encodeGroupRecord } from "./record-codec.ts";
 
 const entriesOf = (records: readonly GroupRecord[]): ReplayEntry<GroupRecord>[] =>
@@ -220,3 +222,17 @@ function lives(choices: readonly number[], drawn: readonly WrittenRecord[]): Wri
 }
 
 const isOfConsumers = ({ kind }: WrittenRecord): boolean => kind !== "offset" && kind !== "classicGroup";
+
+it("loading keeps nothing of a group that the log deletes", async () => {
+  const machine = createGroupMachine("groups", silentLog, () => true);
+  let groups = noGroups;
+  const load = (value: StoredOffset | null): void => {
+    const record: GroupRecord = { kind: "offset", groupId: "g", topic: "t", partition: 0, value };
+    groups = machine.replay(groups, entriesOf([record])).state;
+  };
+  load({ offset: 1, leaderEpoch: 0, metadata: "", committedAtMs: 1, expiresAtMs: -1, topicId: null });
+  const offsets = new WeakRef(groups.get("g")!.offsets);
+  load(null);
+  await expect.poll(() => isCollected(offsets)).toBe(true);
+  expect(machine.replay(groups, []).state.size).toBe(0);
+});

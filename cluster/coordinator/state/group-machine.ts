@@ -24,7 +24,7 @@ type GroupMachine = StateMachine<GroupTable, GroupRecord, undefined, WrittenReco
 
 export function createGroupMachine(name: string, log: Log, isLoading: () => boolean): GroupMachine {
   // During loading no one else holds a state, so its maps are changed in place instead of copied.
-  let owned: OwnedMaps | undefined = new Set();
+  let owned: OwnedMaps | undefined = new WeakSet();
   return {
     name,
     initial: noGroups,

@@ -22,7 +22,7 @@ export function createTransactionMachine(
   isLoading: () => boolean,
 ): StateMachine<TransactionTable, ReadRecord, undefined, TransactionRecord> {
   // During loading no one else holds a state, so its maps are changed in place instead of copied.
-  let owned: OwnedMaps | undefined = new Set();
+  let owned: OwnedMaps | undefined = new WeakSet();
   return {
     name,
     initial: BucketTable.empty(),
