@@ -80,7 +80,7 @@ export class QuotaAccounts<T extends Usage> {
   of(account: string, nowMs: number): T {
     const known = this.#accounts.get(account);
     if (known !== undefined) return known;
-    this.#sweep(nowMs);
+    if (nowMs - this.#sweptAtMs >= sweepIntervalMs) this.sweep(nowMs);
     if (this.#accounts.size >= limits.quotaAccountsMax) {
       this.#overflow ??= this.#create();
       return this.#overflow;
@@ -90,9 +90,10 @@ export class QuotaAccounts<T extends Usage> {
     return usage;
   }
 
-  #sweep(nowMs: number): void {
-    if (nowMs - this.#sweptAtMs < sweepIntervalMs) return;
+  /** Forgets idle accounts, and returns the number of the others. */
+  sweep(nowMs: number): number {
     this.#sweptAtMs = nowMs;
     for (const [account, usage] of this.#accounts) if (usage.isIdle(nowMs)) this.#accounts.delete(account);
+    return this.#accounts.size;
   }
 }

@@ -52,7 +52,7 @@ export class RegistryService {
     this.view = view;
     this.leader = new SchemaLeader({ ...deps, view, decisions });
     this.#acls = config.values.need("authorizer.class.name")
-      ? { decisions: new Decisions(config, metadata), record: denialRecorder(deps) }
+      ? { decisions: new Decisions(config, metadata, env.clock), record: denialRecorder(deps) }
       : null;
     const observe = (name: string, help: string, value: () => number): void =>
       env.metrics.observed(name, help, [], () => [{ labels: {}, value: value() }]);

@@ -3,6 +3,7 @@ import { expect, test, vi } from "vitest";
 import { emptyImage } from "../../../cluster/metadata/image.ts";
 import type { Acl } from "../../../proto/security/acl.ts";
 import { Authorizer } from "../../../proto/security/authorizer.ts";
+import { TurnClock } from "../../../test/support/coordinator/group-fixture.ts";
 import { resolveConfig } from "../../config/node-config.ts";
 import { Decisions } from "./decisions.ts";
 
@@ -18,7 +19,10 @@ const acl: Acl = {
 
 function fixture() {
   const metadata = { image: { ...emptyImage, acls: new Map([["key", acl]]) } };
-  return { metadata, decisions: new Decisions(resolveConfig({ overrides: ["node.id=1"] }), metadata) };
+  return {
+    metadata,
+    decisions: new Decisions(resolveConfig({ overrides: ["node.id=1"] }), metadata, new TurnClock()),
+  };
 }
 
 test("a decision applies to one principal, host, operation and resource, until the ACLs change", () => {

@@ -1,5 +1,7 @@
-// core: the authorizer of a broker. It follows the ACLs and the mode in the metadata, and caches its
-// decisions until the ACLs change.
+// shell: the authorizer of a broker. It follows the ACLs and the mode in the metadata, and caches its
+// decisions for a few seconds, or until the ACLs change.
+import type { Clock } from "../../../base/ports/clock.ts";
+import { Sweeper } from "../../../base/sweeper.ts";
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import {
   type Access,
@@ -15,6 +17,8 @@ import type { NodeConfig } from "../../config/node-config.ts";
 /** Clients choose the names, so the cache is emptied at this size, and long names are not kept. */
 const cachedMax = 50_000;
 const cachedNameLengthMax = 255;
+/** The cache is also emptied after this time, so that clients and resources that are gone do not stay. */
+const cachedMs = 10_000;
 
 type Client = Pick<Access, "principal" | "host">;
 
@@ -35,9 +39,18 @@ export class Decisions {
   #isEnforcing = true;
   /** By principal, host, resource type and name. Nested, so that a lookup builds no key. */
   readonly #cache = new Map<string, Map<string, Map<ResourceType, Map<string, Known>>>>();
+  readonly #sweeper: Sweeper;
   #cached = 0;
 
-  constructor(config: Pick<NodeConfig, "nodeId" | "values">, metadata: { readonly image: MetadataImage }) {
+  constructor(
+    config: Pick<NodeConfig, "nodeId" | "values">,
+    metadata: { readonly image: MetadataImage },
+    clock: Clock,
+  ) {
+    this.#sweeper = new Sweeper(clock, cachedMs, () => {
+      this.#forget();
+      return 0;
+    });
     this.#config = config;
     this.#metadata = metadata;
     this.#superUsers = new Set(config.values.need("super.users"));
@@ -96,6 +109,7 @@ export class Decisions {
     if (resourceName.length > cachedNameLengthMax) return known;
     if (this.#cached >= cachedMax) this.#forget();
     this.#cached++;
+    this.#sweeper.schedule();
     innerMap(innerMap(innerMap(this.#cache, principal), host), resourceType).set(resourceName, known);
     return known;
   }

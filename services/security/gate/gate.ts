@@ -65,7 +65,7 @@ function withoutAuthorizer(api: ApiDefinition, handle: Operation): Operation {
 }
 
 function withAuthorizer({ config, env, metadata, audit }: GateOptions): Guard {
-  const decisions = new Decisions(config, metadata);
+  const decisions = new Decisions(config, metadata, env.clock);
   const configuredMode = config.values.need("ottla.authorizer.mode");
   const deps = { metadata, clock: env.clock, nodeId: config.nodeId };
   const record = denialRecorder({ env, audit });

@@ -75,7 +75,7 @@ export class SaslSession implements Session {
   #endsAtMs: number | null = null;
   #reauthenticatedMs = Number.NEGATIVE_INFINITY;
   #deadline: Timer;
-  #step: Promise<unknown> = Promise.resolve();
+  #step: Promise<void> = Promise.resolve();
 
   /** `leftMs`: what the TLS handshake has left of the time to log in. */
   constructor(
@@ -124,7 +124,8 @@ export class SaslSession implements Session {
       this.#events.dropped("undecided", `the login failed unexpectedly: ${(error as Error).name}`);
       return this.#end(silentClose);
     });
-    this.#step = step;
+    // Without the response, whose bytes would keep a shared buffer alive as long as the connection.
+    this.#step = step.then(() => {});
     return step;
   }
 

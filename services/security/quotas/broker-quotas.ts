@@ -1,6 +1,7 @@
 // shell: the quotas that a broker enforces, assembled from its settings and the cluster's metadata. Each
 // broker counts for itself. Mutations are counted by the controller (cluster/controller/mutation-quotas.ts).
 import type { Env } from "../../../base/ports/env.ts";
+import { Sweeper } from "../../../base/sweeper.ts";
 import type { BrokerQuotas } from "../../../proto/broker-api.ts";
 import type { Quotas } from "../../../proto/security/quota-accounts.ts";
 import type { NodeConfig } from "../../config/node-config.ts";
@@ -42,8 +43,17 @@ export function brokerQuotas(
     listenerRates,
     onThrottle: () => throttled.add(1, { quota: "connection_creation_rate" }),
   });
+  const keptMs = windows.count * windows.sizeMs;
+  const sweeper = new Sweeper(clock, keptMs, () => clients.sweep() + connections.sweep());
   return {
-    meter: (connection, principal, clientId) => clients.meter(connection, principal, clientId),
-    admit: (listenerName, host) => connections.admit(listenerName, host),
+    meter: (connection, principal, clientId) => {
+      const meter = clients.meter(connection, principal, clientId);
+      if (meter !== null) sweeper.schedule();
+      return meter;
+    },
+    admit: (listenerName, host) => {
+      if (quotas().size > 0) sweeper.schedule();
+      return connections.admit(listenerName, host);
+    },
   };
 }

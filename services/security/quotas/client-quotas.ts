@@ -45,6 +45,11 @@ export class ClientQuotas {
     };
   }
 
+  /** Forgets idle accounts, and returns the number of the others. */
+  sweep(): number {
+    return meteredKeys.reduce((left, key) => left + this.#accounts[key].sweep(this.#options.nowMs()), 0);
+  }
+
   meter(connection: object, principal: string, clientId: string): QuotaMeter | null {
     const quotas = this.#options.quotas();
     if (quotas.size === 0) return null;

@@ -44,6 +44,11 @@ export class ConnectionRates {
     this.#addresses = new QuotaAccounts(() => new SampledRate(windows));
   }
 
+  /** Forgets idle addresses, and returns the number of the others. */
+  sweep(): number {
+    return this.#addresses.sweep(this.#options.clock.monotonicMs());
+  }
+
   /** False: close the connection. Returns a promise only if the connection has to wait. */
   admit(listenerName: string, host: string): boolean | Promise<boolean> {
     const delayMs = this.#countAddress(host);

@@ -1,7 +1,8 @@
 // test: precedence and throttle times against what Kafka's classes returned, and the rates of connections.
 import { readFileSync } from "node:fs";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { limits } from "../../../base/limits.ts";
+import { MemoryMetrics } from "../../../base/memory/metrics.ts";
 import { createVirtualWorld } from "../../../base/virtual/world.ts";
 import { MutationQuotas } from "../../../cluster/controller/mutation-quotas.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
@@ -12,6 +13,9 @@ import {
   quotaEntityKey,
 } from "../../../proto/security/quota.ts";
 import { findQuota, QuotaAccounts, type Quotas } from "../../../proto/security/quota-accounts.ts";
+import { TurnClock } from "../../../test/support/coordinator/group-fixture.ts";
+import { resolveConfig } from "../../config/node-config.ts";
+import { brokerQuotas } from "./broker-quotas.ts";
 import { ClientQuotas } from "./client-quotas.ts";
 import { ConnectionRates } from "./connection-rates.ts";
 import { SampledRate } from "./sampled-rate.ts";
@@ -173,4 +177,25 @@ describe("new connections", () => {
     // One more may fit once the five have waited.
     expect(await closed("10.0.0.2")).toBeOneOf([4, 5]);
   });
+});
+
+it("the accounts of clients and addresses are forgotten without further requests", () => {
+  const clock = new TurnClock();
+  const quotas = new Map([
+    ...quotasOf("producer_byte_rate", [{ clientId: null, limit: 100 }]),
+    ...quotasOf("connection_creation_rate", [{ ip: null, limit: 100 }]),
+  ]);
+  const config = resolveConfig({ overrides: ["node.id=1"] });
+  const enforced = brokerQuotas(config, { clock, metrics: new MemoryMetrics() }, () => quotas);
+  using lookups = vi.spyOn(QuotaAccounts.prototype, "of");
+  enforced.admit("PLAINTEXT", "10.0.0.1");
+  clock.advance(5_000);
+  enforced.meter({}, "User:bob", "app")!.produced(1);
+  const sizesAfter = (ms: number): number[] => {
+    clock.advance(ms);
+    return (lookups.mock.contexts as QuotaAccounts<SampledRate>[]).map(({ size }) => size);
+  };
+  expect(sizesAfter(6_000)).toEqual([0, 1]);
+  expect(sizesAfter(11_000)).toEqual([0, 0]);
+  expect(clock.timers).toEqual([]);
 });
