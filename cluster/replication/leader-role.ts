@@ -5,6 +5,7 @@
 // validation of client batches, and changes the ISR only through the controller.
 import { assert, InvariantError } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import { Sweeper } from "../../base/sweeper.ts";
 import { buildEndTransactionMarker } from "../../proto/batch/control.ts";
 import { batch as header } from "../../proto/batch/header.ts";
 import { validateProduced } from "../../proto/batch/validate.ts";
@@ -61,6 +62,10 @@ export interface RecordSender {
   leadershipEnded(): void;
 }
 
+/** A guard has to outlast the request to the coordinator, however soon producers expire. */
+const guardLifeMsMin = 1_000;
+const defaultProducerExpirationMs = 86_400_000;
+
 export class LeaderRole {
   readonly state: LeaderState;
   readonly log: ReplicaLog;
@@ -68,6 +73,8 @@ export class LeaderRole {
   readonly #produces = new DelayedProduces();
   readonly #senders = new Set<RecordSender>();
   readonly #guards = new TransactionGuards(limits.transactionGuardsMax);
+  /** Null until the first transaction. */
+  #guardSweeper: Sweeper | null = null;
   #isActive = true;
   /** True once a record of this leader epoch is committed. */
   #hasCommitted = false;
@@ -195,7 +202,17 @@ export class LeaderRole {
   guardTransaction(producer: TransactionGuard, sequence: number): TransactionGuard | null {
     const { producerId, producerEpoch } = producer;
     if (this.log.hasOpenTransaction(producerId, producerEpoch)) return null;
+    this.#scheduleGuardSweep();
     return this.#guards.take(producer, sequence);
+  }
+
+  #scheduleGuardSweep(): void {
+    const { config, context } = this.#host;
+    const intervalMs = Math.max(guardLifeMsMin, config.producerExpirationMs ?? defaultProducerExpirationMs);
+    this.#guardSweeper ??= new Sweeper(context.clock, intervalMs, () =>
+      this.#guards.sweep((one) => this.log.hasOpenTransaction(one.producerId, one.producerEpoch)),
+    );
+    this.#guardSweeper.schedule();
   }
 
   /** Throws as `TransactionGuards.use` does. */
@@ -217,6 +234,7 @@ export class LeaderRole {
     const check = this.log.checkMarker(end);
     if (check.kind === "refuse") throw new BrokerError(errorName(check.errorCode), check.message);
     this.#guards.end(end);
+    this.#scheduleGuardSweep();
     return check.kind === "append";
   }
 
@@ -426,6 +444,7 @@ export class LeaderRole {
     for (const sender of [...this.#senders]) sender.leadershipEnded();
     this.#senders.clear();
     this.log.purges.leadershipEnded();
+    this.#guardSweeper?.cancel();
   }
 
   #emit(

@@ -33,6 +33,8 @@ export interface PartitionConfig {
   readonly validation: "full" | "header";
   /** replica.selector.class lets consumers fetch from followers. */
   readonly servesFromFollowers?: boolean;
+  /** producer.id.expiration.ms; a day by default. */
+  readonly producerExpirationMs?: number;
 }
 
 export interface OpenedLog {

@@ -113,3 +113,23 @@ describe("a marker of a producer that keeps its epoch", () => {
     expect(guards.isLate(markerOf(3, false, 1))).toBe(false);
   });
 });
+
+describe("a sweep", () => {
+  it("forgets a guard that was not taken since the previous one", () => {
+    const guards = new TransactionGuards(10);
+    const guard = take(guards);
+    guards.sweep(() => false);
+    take(guards);
+    expect([guards.sweep(() => false), guards.sweep(() => false)]).toEqual([1, 0]);
+    expect(use(guards, guard)).toBe("NOT_ENOUGH_REPLICAS");
+  });
+
+  it("keeps the last marker while the next transaction is open", () => {
+    const guards = new TransactionGuards(10);
+    end(guards, 3, false, 1);
+    use(guards, take(guards));
+    for (let round = 0; round < 3; round++) guards.sweep(() => true);
+    expect(guards.isLate(markerOf(3, false, 1))).toBe(true);
+    expect(guards.sweep(() => false)).toBe(0);
+  });
+});

@@ -12,7 +12,12 @@ export interface TransactionGuard {
   readonly producerEpoch: number;
 }
 
-interface GuardState extends TransactionGuard {
+interface Entry extends TransactionGuard {
+  /** True if it has not been used since the last sweep. */
+  isIdle: boolean;
+}
+
+interface GuardState extends Entry {
   /**
    * The sequence number of the first batch that requested the guard. No later batch may be appended before
    * it, because a partition accepts any sequence number from an unknown producer. -1 if the writes have no
@@ -25,7 +30,7 @@ interface GuardState extends TransactionGuard {
 const halfOfSequences = 0x4000_0000;
 
 /** The last marker of a producer that keeps its epoch. */
-interface LastMarker {
+interface LastMarker extends Entry {
   readonly coordinatorEpoch: number;
   readonly endNumber: number;
   /** True if the producer's next transaction has begun, which requires all markers of the previous one. */
@@ -49,9 +54,10 @@ export class TransactionGuards {
     const present = this.#guards.get(producerId);
     if (present?.producerEpoch === producerEpoch) {
       if (isBefore(sequence, present.firstSequence)) present.firstSequence = sequence;
+      present.isIdle = false;
       return present;
     }
-    const guard = { producerId, producerEpoch, firstSequence: sequence };
+    const guard = { producerId, producerEpoch, firstSequence: sequence, isIdle: false };
     this.#guards.delete(producerId);
     this.#guards.set(producerId, guard);
     if (this.#guards.size > this.#max) this.#guards.delete(this.#guards.keys().next().value!);
@@ -113,9 +119,24 @@ export class TransactionGuards {
     this.#ended.add(guard);
   }
 
-  #noteMarker({ producerId, coordinatorEpoch, endNumber }: TransactionEnd): void {
+  /**
+   * Forgets producers that have done nothing since the last call, unless a late marker could still end their
+   * open transaction. Returns the number of entries that are left.
+   */
+  sweep(isOpen: (producer: TransactionGuard) => boolean): number {
+    for (const entries of [this.#guards, this.#lastMarkers]) {
+      for (const entry of entries.values()) {
+        if (entry.isIdle && !isOpen(entry)) entries.delete(entry.producerId);
+        entry.isIdle = true;
+      }
+    }
+    return this.#guards.size + this.#lastMarkers.size;
+  }
+
+  #noteMarker({ producerId, producerEpoch, coordinatorEpoch, endNumber }: TransactionEnd): void {
     this.#lastMarkers.delete(producerId);
-    this.#lastMarkers.set(producerId, { coordinatorEpoch, endNumber, isOver: false });
+    const marker = { producerId, producerEpoch, coordinatorEpoch, endNumber, isOver: false, isIdle: false };
+    this.#lastMarkers.set(producerId, marker);
     if (this.#lastMarkers.size > this.#max) this.#lastMarkers.delete(this.#lastMarkers.keys().next().value!);
   }
 }
