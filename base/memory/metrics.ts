@@ -1,5 +1,5 @@
 // adapter: in-memory metrics for simulated and embedded brokers, which tests can read.
-import type { Counter, Gauge, Histogram, Labels, Metrics, Observation } from "../ports/metrics.ts";
+import type { Gauge, Histogram, LabelledCounter, Labels, Metrics, Observation } from "../ports/metrics.ts";
 
 interface Series {
   labels: Labels;
@@ -11,8 +11,11 @@ export class MemoryMetrics implements Metrics {
   private readonly series = new Map<string, Map<string, Series>>();
   private readonly observers = new Map<string, () => Iterable<Observation>>();
 
-  counter(name: string): Counter {
-    return { add: (amount, labels) => void (this.at(name, labels).value += amount) };
+  counter(name: string): LabelledCounter {
+    return {
+      add: (amount, labels) => void (this.at(name, labels).value += amount),
+      remove: (labels) => void this.series.get(name)?.delete(keyOf(labels)),
+    };
   }
 
   gauge(name: string): Gauge {

@@ -6,6 +6,11 @@ export interface Counter {
   add(amount: number, labels?: Labels): void;
 }
 
+export interface LabelledCounter extends Counter {
+  /** Drops the series of something that no longer exists. */
+  remove(labels: Labels): void;
+}
+
 export interface Gauge {
   set(value: number, labels?: Labels): void;
 }
@@ -22,7 +27,7 @@ export interface Observation {
 
 /** The same name returns the same metric. The first call fixes the labels. */
 export interface Metrics {
-  counter(name: string, help: string, labelNames?: readonly string[]): Counter;
+  counter(name: string, help: string, labelNames?: readonly string[]): LabelledCounter;
   gauge(name: string, help: string, labelNames?: readonly string[]): Gauge;
   /** A gauge whose values are computed when the metrics are exposed. */
   observed(

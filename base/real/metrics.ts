@@ -3,7 +3,7 @@
 // scrape.
 
 import type * as Prom from "prom-client";
-import type { Counter, Gauge, Histogram, Labels, Metrics, Observation } from "../ports/metrics.ts";
+import type { Gauge, Histogram, LabelledCounter, Labels, Metrics, Observation } from "../ports/metrics.ts";
 import { loadLibrary } from "./load-library.ts";
 
 /** Interval for measuring the event-loop lag. Each measurement wakes the process. */
@@ -25,7 +25,7 @@ class PromMetrics implements Metrics {
     this.withProcess = withProcess;
   }
 
-  counter(name: string, help: string, labelNames: readonly string[] = []): Counter {
+  counter(name: string, help: string, labelNames: readonly string[] = []): LabelledCounter {
     return this.once({ name, help, type: "counter" }, () => new Amounts(labelNames));
   }
 
@@ -131,6 +131,10 @@ class SeriesByLabels {
     return this.#byKey.get(key) ?? this.#add(key, labels);
   }
 
+  remove(labels: Labels): void {
+    this.#byKey.delete(this.#joinedKey(labels));
+  }
+
   all(): Iterable<Series> {
     // A metric without labels is exposed as zero before its first use.
     if (this.#names.length === 0) this.of(undefined);
@@ -149,7 +153,7 @@ class SeriesByLabels {
   }
 }
 
-class Amounts implements Counter, Gauge {
+class Amounts implements LabelledCounter, Gauge {
   readonly #series: SeriesByLabels;
 
   constructor(labelNames: readonly string[]) {
@@ -158,6 +162,10 @@ class Amounts implements Counter, Gauge {
 
   add(amount: number, labels?: Labels): void {
     this.#series.of(labels).sum += amount;
+  }
+
+  remove(labels: Labels): void {
+    this.#series.remove(labels);
   }
 
   set(value: number, labels?: Labels): void {

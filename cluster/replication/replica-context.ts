@@ -3,7 +3,7 @@ import { limits } from "../../base/limits.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Codecs } from "../../base/ports/codecs.ts";
 import type { Log } from "../../base/ports/log.ts";
-import type { Counter, Gauge, Histogram, Metrics } from "../../base/ports/metrics.ts";
+import type { Counter, Gauge, Histogram, LabelledCounter, Metrics } from "../../base/ports/metrics.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import type { Tail } from "../log/kept-tails.ts";
 import type { ProducePurgatory } from "./delayed-produces.ts";
@@ -82,10 +82,10 @@ export class TurnNotifications {
 
 /** A counter by topic. Topics beyond the limit share the label "other". */
 class TopicCounter {
-  readonly #counter: Counter;
+  readonly #counter: LabelledCounter;
   readonly #labels = new Map<string, { topic: string }>();
 
-  constructor(counter: Counter) {
+  constructor(counter: LabelledCounter) {
     this.#counter = counter;
   }
 
@@ -97,6 +97,10 @@ class TopicCounter {
       if (!isBeyondLimit) this.#labels.set(topic, labels);
     }
     this.#counter.add(amount, labels);
+  }
+
+  remove(topic: string): void {
+    if (this.#labels.delete(topic)) this.#counter.remove({ topic });
   }
 }
 
@@ -118,6 +122,8 @@ export interface ReplicationMetrics {
   readonly leaders: Gauge;
   readonly partitions: Gauge;
   readonly offline: Gauge;
+  /** Drops the series of a topic that has no replica here any more, and frees its label. */
+  forgetTopic(topic: string): void;
 }
 
 export function replicationMetrics(metrics: Metrics): ReplicationMetrics {
@@ -156,5 +162,8 @@ export function replicationMetrics(metrics: Metrics): ReplicationMetrics {
       "kafka_server_replicafetchermanager_maxlag",
       "Largest lag of a replica on this broker, in committed records",
     ),
+    forgetTopic(topic) {
+      for (const one of [this.recordsProduced, this.bytesProduced, this.bytesFetched]) one.remove(topic);
+    },
   };
 }

@@ -1,9 +1,9 @@
 // test: reading the metrics of a node.
 import { describe, expect, it } from "vitest";
-import { loadOf, readMetrics, sumsOf } from "./node-metrics.ts";
+import { loadOf, readMetrics, seriesOf } from "./node-metrics.ts";
 
 describe("metrics", () => {
-  it("are summed over their series, whatever their labels hold", () => {
+  it("are read by series, whatever their labels hold", () => {
     const text = [
       "# TYPE a_total counter",
       'a_total{topic="x y} {"} 3',
@@ -13,12 +13,21 @@ describe("metrics", () => {
       "c NaN",
       "",
     ].join("\n");
-    expect([...sumsOf(text, ["a_total", "b", "c", "d"]).values()]).toEqual([7.5, 7, 0, null]);
+    const found = [...seriesOf(text, ["a_total", "b", "c", "d"]).values()];
+    expect(found.map((series) => [...series.values()])).toEqual([[3, 4.5], [7], [0]]);
   });
 
   it("count a declared counter without series as 0", () => {
-    const sums = sumsOf("# TYPE a_total counter\n# TYPE b gauge\n", ["a_total", "b"]);
-    expect([...sums.values()]).toEqual([0, null]);
+    const found = seriesOf("# TYPE a_total counter\n# TYPE b gauge\n", ["a_total", "b"]);
+    expect([...found]).toEqual([["a_total", new Map()]]);
+  });
+
+  it("give the rate of the remaining topics when one is deleted", () => {
+    const line = (topic: string, bytes: number): string =>
+      `kafka_server_brokertopicmetrics_bytesin_total{topic="${topic}"} ${bytes}\n`;
+    const before = readMetrics(line("deleted", 900) + line("t", 10), 0);
+    const now = readMetrics(line("t", 30) + line("new", 5), 1_000);
+    expect(loadOf(before, now).inBytesPerSecond).toBe(25);
   });
 
   it("give rates by two looks, and none across a new start", () => {

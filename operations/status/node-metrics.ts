@@ -39,7 +39,8 @@ export interface NodeLoad {
 
 export interface MetricsReading {
   readonly atMs: number;
-  readonly sums: ReadonlyMap<string, number | null>;
+  /** By metric and labels. */
+  readonly series: ReadonlyMap<string, ReadonlyMap<string, number>>;
 }
 
 const names = {
@@ -57,18 +58,21 @@ const names = {
 } as const;
 
 export function readMetrics(text: string, atMs: number): MetricsReading {
-  return { atMs, sums: sumsOf(text, Object.values(names)) };
+  return { atMs, series: seriesOf(text, Object.values(names)) };
 }
 
 type Reader = (name: keyof typeof names) => number | null;
 
 function readers(before: MetricsReading | null, now: MetricsReading): { value: Reader; rate: Reader } {
-  const value = (name: keyof typeof names): number | null => now.sums.get(names[name]) ?? null;
+  const value = (name: keyof typeof names): number | null => sumOf(now.series.get(names[name]));
   const rate = (name: keyof typeof names): number | null => {
-    const was = before?.sums.get(names[name]) ?? null;
-    const is = value(name);
+    const was = before?.series.get(names[name]);
+    const is = now.series.get(names[name]);
     const seconds = before === null ? 0 : (now.atMs - before.atMs) / 1_000;
-    return was === null || is === null || is < was || seconds <= 0 ? null : (is - was) / seconds;
+    if (was === undefined || is === undefined || seconds <= 0) return null;
+    // Series by series, because those of deleted topics disappear.
+    const growths = [...is].map(([labels, count]) => count - (was.get(labels) ?? 0));
+    return growths.some((growth) => growth < 0) ? null : sumOf(growths)! / seconds;
   };
   return { value, rate };
 }
@@ -100,26 +104,27 @@ export function loadOf(before: MetricsReading | null, now: MetricsReading): Node
   };
 }
 
-/** Sums all series of each metric. NaN counts as 0. Null if the metric does not exist. */
-export function sumsOf(text: string, names: readonly string[]): Map<string, number | null> {
-  const sums = new Map<string, number | null>(names.map((name) => [name, null]));
+function sumOf(series: { values(): Iterable<number> } | undefined): number | null {
+  return series === undefined ? null : [...series.values()].reduce((sum, value) => sum + value, 0);
+}
+
+/** The series of those metrics that exist. NaN counts as 0. */
+export function seriesOf(text: string, names: readonly string[]): Map<string, Map<string, number>> {
+  const found = new Map<string, Map<string, number>>();
   for (const line of text.split("\n")) {
     // A counter has no series until it has counted something.
     const counter = /^# TYPE (\S+) counter$/.exec(line)?.[1];
-    if (counter !== undefined && sums.get(counter) === null) sums.set(counter, 0);
+    if (counter !== undefined && names.includes(counter)) found.set(counter, new Map());
     if (line === "" || line.startsWith("#")) continue;
     const nameEnd = line.search(/[{ ]/);
     const name = line.slice(0, nameEnd);
-    const before = sums.get(name);
-    if (before === undefined) continue;
+    if (!names.includes(name)) continue;
     // Values of labels can contain braces, so the last one counts.
-    const value = Number(
-      line
-        .slice(Math.max(nameEnd, line.lastIndexOf("}") + 1))
-        .trim()
-        .split(" ")[0],
-    );
-    sums.set(name, (before ?? 0) + (Number.isNaN(value) ? 0 : value));
+    const labelsEnd = Math.max(nameEnd, line.lastIndexOf("}") + 1);
+    const value = Number(line.slice(labelsEnd).trim().split(" ")[0]);
+    const series = found.get(name) ?? new Map<string, number>();
+    found.set(name, series.set(line.slice(nameEnd, labelsEnd), value || 0));
   }
-  return sums;
+  // The keys are slices, which would keep the whole text alive.
+  return structuredClone(found);
 }

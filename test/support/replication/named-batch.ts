@@ -14,7 +14,7 @@ export function batchId(bytes: Uint8Array, at = 0): number {
   return batch.maxTimestamp(bytes, at);
 }
 
-const counter = { add: () => {}, set: () => {}, observe: () => {} };
+const counter = { remove: () => {}, add: () => {}, set: () => {}, observe: () => {} };
 export const noMetrics: Metrics = {
   counter: () => counter,
   gauge: () => counter,
