@@ -22,7 +22,10 @@ const ignored = { add() {}, set() {}, observe() {} };
 /** All controllers since `setUp` share these counters. */
 const counters = new Map<string, number>();
 const metrics: Metrics = {
-  counter: (name) => ({ add: (amount) => void counters.set(name, (counters.get(name) ?? 0) + amount) }),
+  counter: (name) => ({
+    remove() {},
+    add: (amount) => void counters.set(name, (counters.get(name) ?? 0) + amount),
+  }),
   gauge: () => ignored,
   observed: () => {},
   histogram: () => ignored,

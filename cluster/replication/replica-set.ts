@@ -370,6 +370,7 @@ export class ReplicaSet implements PartitionOwner {
     const partition = this.#partitions.get(id.topicId, id.partition);
     if (partition !== undefined) this.#remove(partition);
     this.#uncreated.delete(id.topicId, id.partition);
+    if (this.#partitions.topic(id.topicId).size === 0) this.context.metrics.forgetTopic(id.topicName);
     this.#dropLog(id);
   }
 

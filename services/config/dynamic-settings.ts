@@ -161,6 +161,7 @@ export class TopicConfigs {
       timestampBeforeMaxMs: this.value(topicName, "message.timestamp.before.max.ms"),
       timestampAfterMaxMs: this.value(topicName, "message.timestamp.after.max.ms"),
       validation,
+      producerExpirationMs: this.#config.producerExpirationMs,
       servesFromFollowers: this.#config.values.get("replica.selector.class") === rackAwareSelector,
     };
   }
