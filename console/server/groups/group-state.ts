@@ -109,6 +109,7 @@ export class GroupState {
 
   /** Adds a sample to the history of each group, unless the overview does so. */
   async record(): Promise<void> {
+    this.#history.expire(performance.timeOrigin + performance.now());
     if (performance.now() - this.#allMeasuredMs < allGroupsFreshMs) return;
     const { groups } = await this.#list();
     if (groups.length <= recordedMax) await this.#measure(groups.map(({ groupId }) => groupId));

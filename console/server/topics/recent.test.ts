@@ -40,3 +40,13 @@ test("rates and gaps", () => {
     3,
   ]);
 });
+
+test("it forgets a key that is no longer recorded", () => {
+  const recent = new Recent(limits);
+  recent.record("gone", { atMs: 10, value: 1 });
+  recent.record("alive", { atMs: 50, value: 1 });
+  recent.expire(120);
+  // A late sample is ignored only if the key is still known.
+  const values = ["gone", "alive"].map((key) => recent.record(key, { atMs: 0, value: 2 })[0]!.value);
+  expect(values).toEqual([2, 1]);
+});

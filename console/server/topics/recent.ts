@@ -40,6 +40,12 @@ export class Recent {
   forget(key: string): void {
     this.#samples.delete(key);
   }
+
+  /** Drops the keys whose samples are all too old, such as those of deleted groups and topics. */
+  expire(nowMs: number): void {
+    for (const [key, samples] of this.#samples)
+      if (nowMs - samples.at(-1)!.atMs > this.#limits.ageMaxMs) this.#samples.delete(key);
+  }
 }
 
 /** Growth per second of a counter. Null until two known samples are at least a second apart. */

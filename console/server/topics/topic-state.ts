@@ -101,6 +101,7 @@ export class TopicState {
       this.#survey.topicSetting(names, "cleanup.policy").catch(() => null),
     ]);
     const atMs = performance.now();
+    this.#ends.expire(atMs);
     return [...logs].flatMap(([name, topic]) => {
       if (topic instanceof Error) return [];
       const { topicId, partitions } = topic;
