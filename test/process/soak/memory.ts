@@ -8,6 +8,19 @@ import { runInNewContext } from "node:vm";
 
 /** The bytes of the heap and of buffers; null if the process does not answer in time. */
 export async function brokerMemory(folder: string, pid: number): Promise<number | null> {
+  const usage = await brokerUsage(folder, pid);
+  return usage === null ? null : usage.heapUsed + usage.external;
+}
+
+export interface MemoryUsage {
+  readonly heapUsed: number;
+  readonly external: number;
+  /** The heap without compiled code. */
+  readonly dataBytes: number;
+}
+
+/** Null if the process does not answer in time. */
+export async function brokerUsage(folder: string, pid: number): Promise<MemoryUsage | null> {
   const file = join(folder, `heap-${pid}.json`);
   rmSync(file, { force: true });
   try {
@@ -18,9 +31,9 @@ export async function brokerMemory(folder: string, pid: number): Promise<number 
   for (let tries = 0; tries < 100; tries++) {
     await sleep(50);
     if (!existsSync(file)) continue;
-    const { heapUsed, external } = JSON.parse(readFileSync(file, "utf8"));
+    const usage: MemoryUsage = JSON.parse(readFileSync(file, "utf8"));
     rmSync(file, { force: true });
-    return heapUsed + external;
+    return usage;
   }
   return null;
 }
