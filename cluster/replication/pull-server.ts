@@ -58,7 +58,7 @@ export class PullServer {
    */
   readonly #early = new PartitionMap<PullPosition>();
   /** Rounds that ended with an error. The follower may have sent more positions before it read the error. */
-  readonly #endedRounds = new PartitionMap<number>();
+  readonly #endedRounds = new PartitionMap<Pick<PullPosition, "topicId" | "partition" | "round">>();
   /** Senders that may have something to send, in their order. */
   readonly #ready = new Set<PartitionSender>();
   /** Senders that the throttle delays. */
@@ -156,7 +156,7 @@ export class PullServer {
       this.#report(sender, position);
       return;
     }
-    if (position.round === this.#endedRounds.get(topicId, partition)) return;
+    if (position.round === this.#endedRounds.get(topicId, partition)?.round) return;
     this.#endedRounds.delete(topicId, partition);
     this.#remove(topicId, partition);
     if (!position.stop) this.#startRound(position);
@@ -253,6 +253,9 @@ export class PullServer {
       this.close();
       return;
     }
+    for (const { topicId, partition } of this.#endedRounds.values())
+      if (this.#host.partition(topicId, partition) === undefined)
+        this.#endedRounds.delete(topicId, partition);
     for (const position of [...this.#early.values()]) {
       const partition = this.#host.partition(position.topicId, position.partition);
       if (partition === undefined || partition.leaderEpoch < position.leaderEpoch) continue;
@@ -334,8 +337,9 @@ export class PullServer {
         if (isCatchingUp) this.#host.throttle.sent(part.records.length);
       }
       if (part !== null && part.errorCode !== 0) {
-        this.#remove(sender.topicId, sender.partition);
-        this.#endedRounds.set(sender.topicId, sender.partition, sender.round);
+        const { topicId, partition, round } = sender;
+        this.#remove(topicId, partition);
+        this.#endedRounds.set(topicId, partition, { topicId, partition, round });
         continue;
       }
       // The next batch does not fit: the sender stays first, and the next message begins with the whole

@@ -5,6 +5,7 @@
 //
 // Source: kafka-protocol Fetch; KIP-74 (the first batch is sent whole), KIP-227 (sessions)
 import { limits } from "../../base/limits.ts";
+import { Sweeper } from "../../base/sweeper.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { waitForChange } from "../../base/with-timeout.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
@@ -39,13 +40,20 @@ export class FetchHandler {
   readonly #readAhead: ReadAhead;
   /** Requests that wait for data. */
   #waiting = 0;
-  #isSweepPlanned = false;
+  readonly #sweeper: Sweeper;
 
   constructor(deps: BrokerDeps) {
     this.#deps = deps;
     const slots = deps.config.values.need("max.incremental.fetch.session.cache.slots");
     this.#sessions = new FetchSessions({ slots, random: deps.random, memory: deps.memory.of.sessions });
     this.#readAhead = new ReadAhead(deps.clock, deps.memory);
+    // A consumer that pauses for longer starts a new session, as it would open a new connection.
+    const { connectionIdleMs } = deps.config;
+    const idleMs = connectionIdleMs < 0 ? sessionIdleMsMax : Math.min(connectionIdleMs, sessionIdleMsMax);
+    this.#sweeper = new Sweeper(deps.clock, Math.max(1_000, idleMs / 10), () => {
+      this.#sessions.expire(deps.clock.monotonicMs() - idleMs);
+      return this.#sessions.size;
+    });
   }
 
   async handle(received: FetchRequest, context: RequestContext): Promise<FetchResponse> {
@@ -95,23 +103,9 @@ export class FetchHandler {
     // Nothing may be awaited between the last read and this call: the records can be in its buffers.
     readAhead.served(fetched.progress, context);
     const { sessionId, responses } = scope.respond(fetched.responses, clock.monotonicMs());
-    this.#planSweep();
+    if (sessionId !== 0) this.#sweeper.schedule();
     const { endpoints: nodeEndpoints } = fetched.hints;
     return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, sessionId, responses, nodeEndpoints };
-  }
-
-  #planSweep(): void {
-    if (this.#isSweepPlanned || this.#sessions.size === 0) return;
-    this.#isSweepPlanned = true;
-    const { clock, config } = this.#deps;
-    // A consumer that pauses for longer starts a new session, as it would open a new connection.
-    const idleMs =
-      config.connectionIdleMs < 0 ? sessionIdleMsMax : Math.min(config.connectionIdleMs, sessionIdleMsMax);
-    clock.after(Math.max(1_000, idleMs / 10), () => {
-      this.#isSweepPlanned = false;
-      this.#sessions.expire(clock.monotonicMs() - idleMs);
-      this.#planSweep();
-    });
   }
 
   /**

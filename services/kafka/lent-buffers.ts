@@ -25,10 +25,6 @@ export class ResponseBufferPool {
     this.#memory = memory;
   }
 
-  get isEmpty(): boolean {
-    return this.#free.length === 0;
-  }
-
   take(): Buffer {
     const buffer = this.#free.pop();
     if (buffer === undefined) return Buffer.allocUnsafeSlow(bufferBytes);
@@ -43,10 +39,11 @@ export class ResponseBufferPool {
     this.#memory.of.caches.add(bufferBytes);
   }
 
-  /** Drops the buffers that were not needed since the last call. */
-  sweep(): void {
+  /** Drops the buffers that were not needed since the last call. Returns how many are left. */
+  sweep(): number {
     this.#memory.of.caches.add(-bufferBytes * this.#free.splice(0, this.#unusedCount).length);
     this.#unusedCount = this.#free.length;
+    return this.#unusedCount;
   }
 }
 

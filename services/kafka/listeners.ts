@@ -8,6 +8,7 @@ import type { Env } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { Address, Listener, Socket } from "../../base/ports/network.ts";
 import { RefusalLog } from "../../base/refusal-log.ts";
+import { Sweeper } from "../../base/sweeper.ts";
 import type { GatedBroker } from "../../proto/broker-api.ts";
 import { FrameBuffers } from "../../proto/kafka/frame-splitter.ts";
 import { anonymousPrincipal } from "../../proto/security/acl.ts";
@@ -76,7 +77,7 @@ export class KafkaListeners {
   #handshakes = 0;
   #nextId = 1;
   #idleTimer: Timer | null = null;
-  #sweepTimer: Timer | null = null;
+  readonly #sweeper: Sweeper;
   #isClosing = false;
 
   private constructor(options: KafkaListenerOptions) {
@@ -101,6 +102,10 @@ export class KafkaListeners {
       waitForIntake: (connection) => void this.#waitingForIntake.add(connection),
       onClose: (connection) => this.#closed(connection),
     };
+    this.#sweeper = new Sweeper(this.#clock, sweepEveryMs, () => {
+      for (const connection of this.#connections) connection.sweep();
+      return this.#connections.size + this.#context.responseBuffers.sweep();
+    });
     broker.intake?.onOpen(() => this.#resumeWaiting());
   }
 
@@ -147,7 +152,7 @@ export class KafkaListeners {
   async close(options: { drainMs: number }): Promise<void> {
     this.#isClosing = true;
     this.#idleTimer?.cancel();
-    this.#sweepTimer?.cancel();
+    this.#sweeper.cancel();
     this.#refusals.close();
     await Promise.all(this.#listeners.map(({ listener }) => listener.close()));
     for (const connection of [...this.#connections]) connection.drain();
@@ -198,7 +203,7 @@ export class KafkaListeners {
     this.#connections.add(connection);
     this.#countChanged();
     this.#watchIdle();
-    this.#planSweep();
+    this.#sweeper.schedule();
   }
 
   #countChanged(): void {
@@ -239,17 +244,6 @@ export class KafkaListeners {
     else this.#countByAddress.set(host, left);
     this.#countChanged();
     if (this.#connections.size === 0) for (const resolve of this.#emptyWaiters.splice(0)) resolve();
-  }
-
-  #planSweep(): void {
-    if (this.#isClosing) return;
-    this.#sweepTimer ??= this.#clock.after(sweepEveryMs, () => {
-      this.#sweepTimer = null;
-      const { responseBuffers } = this.#context;
-      for (const connection of this.#connections) connection.sweep();
-      responseBuffers.sweep();
-      if (this.#connections.size > 0 || !responseBuffers.isEmpty) this.#planSweep();
-    });
   }
 
   /** One timer serves all connections, and runs only while there are any. */

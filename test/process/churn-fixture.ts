@@ -18,6 +18,7 @@ const shared = {
   "log.segment.delete.delay.ms": "0",
   "offsets.retention.check.interval.ms": "500",
   "offsets.topic.num.partitions": "4",
+  "producer.id.expiration.check.interval.ms": "200",
   "producer.id.expiration.ms": "1000",
   "transaction.remove.expired.transaction.cleanup.interval.ms": "200",
   "transaction.state.log.num.partitions": "4",

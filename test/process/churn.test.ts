@@ -63,6 +63,24 @@ it("expired consumer groups, with their members and regular expressions", slow, 
   });
 });
 
+it("expired producers, on their leader and their follower", slow, async () => {
+  await using fixture = await ChurnFixture.start({}, 2);
+  using first = await fixture.connect();
+  const assignments = [{ partitionIndex: 0, brokerIds: [1, 2] }];
+  const topics = [{ name: "t", numPartitions: -1, replicationFactor: -1, assignments }];
+  await succeed(first, "CreateTopics", { topics, timeoutMs: 30_000 });
+  const batch = { codecs: realCodecs, records: [{ key: null, value: null, timestamp: 1 }], baseSequence: 0 };
+  await fixture.expectForgotten({
+    count: 5_000,
+    each: async (_, connection) => {
+      const { producerId, producerEpoch } = await succeed(connection, "InitProducerId", {
+        transactionalId: null,
+      });
+      await produce(connection, "t", buildBatch({ ...batch, producerId, producerEpoch }));
+    },
+  });
+});
+
 it("expired transactional ids", slow, async () => {
   await using fixture = await ChurnFixture.start({ "transactional.id.expiration.ms": "4000" });
   await createTopics(fixture);
