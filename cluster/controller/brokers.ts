@@ -17,6 +17,7 @@ import type {
   RegisterBrokerRequest,
   RegisterBrokerResponse,
 } from "../../proto/peer/peer-api.ts";
+import type { Steps } from "../machine/steps.ts";
 import {
   allPartitions,
   areEqual,
@@ -37,11 +38,11 @@ import type { ApiError, ControllerDecision, ControllerSettings } from "./setting
 /** The broker epoch is known only when the record is committed. */
 type Registration = Omit<RegisterBrokerResponse, "brokerEpoch">;
 
-export function decideRegisterBroker(
+export function* decideRegisterBroker(
   image: MetadataImage,
   request: RegisterBrokerRequest,
   context: { settings: ControllerSettings; isAlive(id: number, epoch: number): boolean },
-): ControllerDecision<Registration> {
+): Steps<ControllerDecision<Registration>> {
   const { settings, isAlive } = context;
   const existing = image.brokers.get(request.nodeId);
   const problem =
@@ -62,7 +63,7 @@ export function decideRegisterBroker(
   if (existing !== undefined && isSameRegistration(existing, request)) return { records: [], reply };
   const broker = brokerFrom(request);
   const logs = registeredLogs(image, request, existing);
-  const partitions = registeredBrokerRecords(withBrokers(image, broker), logs, settings.topics);
+  const partitions = yield* registeredBrokerRecords(withBrokers(image, broker), logs, settings.topics);
   const registration = {
     type: "RegisterBroker",
     brokerId: broker.id,

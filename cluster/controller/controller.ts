@@ -21,8 +21,10 @@ import type {
   SessionAnswer,
   SessionBeat,
 } from "../../proto/peer/peer-api.ts";
+import { ProposalQueue } from "../machine/proposal-queue.ts";
 import { MachineRuntime } from "../machine/runtime.ts";
 import type { Journal, JournalEvents, MachineSnapshot } from "../machine/state-machine.ts";
+import { asSteps, type Steps } from "../machine/steps.ts";
 import type { MetadataDelta, MetadataImage } from "../metadata/image.ts";
 import { metadataMachine } from "../metadata/metadata-machine.ts";
 import { knownVersions, metadataVersionOf } from "../metadata/metadata-version.ts";
@@ -45,7 +47,7 @@ import { BrokerSessions, fenceRecords, heartbeatRecords, heartbeatResponse, send
 import { LogEnds } from "./log-ends.ts";
 import { type MutationQuota, MutationQuotas } from "./mutation-quotas.ts";
 import { DeadBrokers, replacementRecords } from "./reassignments.ts";
-import type { ControllerDecision, ControllerSettings } from "./settings.ts";
+import type { ControllerDecision, ControllerSettings, Decide } from "./settings.ts";
 import type { QuorumVersion } from "./update-features.ts";
 import { type BootstrapUser, bootstrapRecords } from "./users.ts";
 
@@ -89,6 +91,7 @@ const probingMs = 5_000;
 export class Controller {
   readonly #options: ControllerOptions;
   readonly #runtime: MachineRuntime<MetadataImage, MetadataRecord, MetadataDelta, NewRecord>;
+  readonly #proposals: ProposalQueue<MetadataImage, MetadataRecord, MetadataDelta, NewRecord>;
   readonly #sessions: BrokerSessions;
   readonly #troubles: BrokerTroubles;
   readonly #streams: HeartbeatStreams;
@@ -134,6 +137,7 @@ export class Controller {
       onLeading: (epoch) => this.#activate(epoch),
       onNotLeading: () => this.#resign(),
     });
+    this.#proposals = new ProposalQueue(this.#runtime, env.clock);
     this.#runtime.subscribe((image, delta) => this.#reportChanges(image, delta));
     this.#streams = new HeartbeatStreams({
       isActive: () => this.#runtime.isLeading,
@@ -241,10 +245,10 @@ export class Controller {
 
   // ---- Proposals ----
 
-  async #propose<Reply>(decide: (image: MetadataImage) => ControllerDecision<Reply>): Promise<Reply> {
+  async #propose<Reply>(decide: Decide<Reply>): Promise<Reply> {
     let unclean: UncleanElection[] = [];
-    const reply = await this.#runtime.propose((image) => {
-      const decision = decide(image);
+    const reply = await this.#proposals.propose(function* (image) {
+      const decision = yield* asSteps(decide(image));
       unclean = uncleanElections(image, decision.records);
       return decision;
     });
@@ -258,9 +262,17 @@ export class Controller {
   }
 
   /** Proposes records that no request waits for. False on failure; the next tick or heartbeat tries again. */
-  #proposeRecords(action: string, decide: (image: MetadataImage) => readonly NewRecord[]): Promise<boolean> {
-    const proposed = this.#propose((image) => ({ records: decide(image), reply: true }));
-    return proposed.catch((error) => {
+  #proposeRecords(
+    action: string,
+    decide: (image: MetadataImage) => NewRecord[] | Steps<NewRecord[]>,
+  ): Promise<boolean> {
+    return this.#proposeOwn(action, function* (image) {
+      return { records: yield* asSteps(decide(image)), reply: true };
+    });
+  }
+
+  #proposeOwn(action: string, decide: Decide<boolean>): Promise<boolean> {
+    return this.#propose(decide).catch((error) => {
       this.#options.env.log.warn({ error: String(error) }, `controller: ${action} failed`);
       return false;
     });
@@ -320,7 +332,7 @@ export class Controller {
       if (image.brokers.get(broker)?.fenced === false)
         onEvent({ kind: "heartbeat-missed", detail: { broker } });
     // An upgraded cluster gets the user once its metadata.version has been raised.
-    const bootstrap = this.#bootstrapRecords(image, metadataVersionOf(image));
+    const bootstrap = this.#proposals.isBusy ? [] : this.#bootstrapRecords(image, metadataVersionOf(image));
     if (bootstrap.length > 0) void this.#proposeRecords("creating the bootstrap user", () => bootstrap);
     this.#rebalanceLeaders(image);
     this.#replaceDeadBrokers(image);
@@ -330,6 +342,7 @@ export class Controller {
   }
 
   #handOver(): void {
+    if (this.#proposals.isBusy) return;
     const { settings, env } = this.#options;
     const image = this.#runtime.speculative;
     const troubles = image && this.#troubles.takeUnchecked(image);
@@ -348,6 +361,7 @@ export class Controller {
   }
 
   #fenceStuck(): void {
+    if (this.#proposals.isBusy) return;
     const { settings, env } = this.#options;
     const image = this.#runtime.speculative;
     const stuck = image === null ? [] : this.#troubles.stuck(image);
@@ -360,13 +374,22 @@ export class Controller {
   }
 
   #fenceExpired(): void {
-    const { settings, onEvent, mayBeUnreachable } = this.#options;
     const image = this.#runtime.speculative;
-    if (image === null || mayBeUnreachable()) return;
+    if (image === null || this.#options.mayBeUnreachable()) return;
+    if (this.#sessions.expired(image).length > 0)
+      void this.#proposeOwn("fencing", (now) => this.#decideFencing(now));
+  }
+
+  *#decideFencing(image: MetadataImage): Steps<ControllerDecision<boolean>> {
+    const { settings, onEvent } = this.#options;
     const expired = this.#sessions.expired(image);
-    if (expired.length === 0) return;
+    if (expired.length === 0) return { records: [], reply: true };
     for (const { id } of expired) onEvent({ kind: "session-expired", detail: { broker: id } });
-    void this.#proposeRecords("fencing", (now) => fenceRecords(now, expired, settings));
+    // A broker that returns during these steps must also apply its fencing before it is unfenced.
+    const appended = (): void => {
+      for (const broker of expired) this.#sessions.fellBehind(broker, this.#runtime.speculative!.end);
+    };
+    return { records: yield* fenceRecords(image, expired, settings), reply: true, appended };
   }
 
   #rebalanceLeaders(image: MetadataImage): void {
@@ -412,11 +435,13 @@ export class Controller {
     if (image === null || typeof sender === "number")
       return heartbeatResponse(this.image, beat, this.#sessions);
     this.#logEnds.note(beat);
-    const sessionStart = this.#sessions.heartbeat(sender, beat.metadataEnd, image.end);
+    this.#sessions.heartbeat(sender, beat.metadataEnd, image.end);
     this.#troubles.heartbeat(beat);
-    const records = heartbeatRecords(image, beat, this.#options.settings, sessionStart);
-    if (records.length > 0) {
-      void this.#proposeRecords("following a heartbeat", () => records).then((isDone) => {
+    const decide = (now: MetadataImage): Steps<NewRecord[]> =>
+      heartbeatRecords(now, beat, this.#options.settings, this.#sessions.startOf(sender));
+    const first = decide(image).next();
+    if (first.done !== true || first.value.length > 0) {
+      void this.#proposeRecords("following a heartbeat", decide).then((isDone) => {
         if (isDone && this.#runtime.isLeading)
           respondAgain(heartbeatResponse(this.image, beat, this.#sessions));
       });

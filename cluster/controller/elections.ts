@@ -9,6 +9,7 @@ import { limits } from "../../base/limits.ts";
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { ElectLeadersRequest, ElectLeadersResponse } from "../../proto/kafka/generated/messages.ts";
+import { finish, type Steps } from "../machine/steps.ts";
 import {
   allPartitions,
   type BrokerImage,
@@ -78,12 +79,16 @@ export function inactiveBrokerRecords(
   image: MetadataImage,
   ids: ReadonlySet<number>,
   topics: TopicSettings,
-): NewRecord[] {
+): Steps<NewRecord[]> {
   return electionRecords(image, topics, ({ replicas }) => replicas.some((id) => ids.has(id)));
 }
 
 /** Broker `id` is active again: partitions without a leader may elect one. */
-export function activeBrokerRecords(image: MetadataImage, id: number, topics: TopicSettings): NewRecord[] {
+export function activeBrokerRecords(
+  image: MetadataImage,
+  id: number,
+  topics: TopicSettings,
+): Steps<NewRecord[]> {
   return electionRecords(image, topics, ({ leader, replicas }) => leader < 0 && replicas.includes(id));
 }
 
@@ -104,16 +109,17 @@ export interface RegisteredLogs {
  * A broker registered and is fenced: it leaves the ISRs, and the ELRs where its log is unclean. If no
  * other replica can lead, one whose directory is missing stays eligible, because the directory may return.
  */
-export function registeredBrokerRecords(
+export function* registeredBrokerRecords(
   image: MetadataImage,
   logs: RegisteredLogs,
   topics: TopicSettings,
-): NewRecord[] {
+): Steps<NewRecord[]> {
   const settings = new ElectionSettings(image, topics);
   const uncleanReplicas = new Set([logs.nodeId]);
   const records: NewRecord[] = [];
   for (const partition of allPartitions(image)) {
     if (!partition.replicas.includes(logs.nodeId)) continue;
+    yield;
     const directories = logs.directories(partition);
     const change = logs.isUnclean(partition) ? { directories, uncleanReplicas } : { directories };
     const waits = logs.waitsForDirectories && mustWait(image, partition, logs.nodeId, settings);
@@ -144,20 +150,22 @@ function mustWait(
 
 /** A topic setting that elections need has changed: ELRs may change, and leaders may be elected. */
 export function electionConfigRecords(image: MetadataImage, topics: TopicSettings): NewRecord[] {
-  return electionRecords(image, topics, () => true);
+  return finish(electionRecords(image, topics, () => true));
 }
 
-function electionRecords(
+function* electionRecords(
   image: MetadataImage,
   topics: TopicSettings,
   isAffected: (partition: PartitionImage) => boolean,
-): NewRecord[] {
+): Steps<NewRecord[]> {
   const settings = new ElectionSettings(image, topics);
-  return allPartitions(image)
-    .filter(isAffected)
-    .map((partition) => withoutOfflineReplicas(image, partition, settings))
-    .filter((record) => record !== null)
-    .toArray();
+  const records: NewRecord[] = [];
+  for (const partition of allPartitions(image).filter(isAffected)) {
+    yield;
+    const record = withoutOfflineReplicas(image, partition, settings);
+    if (record !== null) records.push(record);
+  }
+  return records;
 }
 
 function withoutOfflineReplicas(

@@ -7,6 +7,7 @@ import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import type { ForwardRequest } from "../../proto/peer/peer-api.ts";
+import { asSteps, type Steps } from "../machine/steps.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import { decideCreateAcls, decideDeleteAcls } from "./acls.ts";
 import { decideAssignReplicasToDirs } from "./broker-requests.ts";
@@ -17,7 +18,7 @@ import type { LogEnds } from "./log-ends.ts";
 import type { MutationQuota } from "./mutation-quotas.ts";
 import { decideAlterQuotas } from "./quotas.ts";
 import { decideAlterPartitionReassignments } from "./reassignments.ts";
-import type { ControllerDecision, ControllerSettings } from "./settings.ts";
+import type { ControllerDecision, ControllerSettings, Decide } from "./settings.ts";
 import { decideCreatePartitions, decideCreateTopics, decideDeleteTopics } from "./topics.ts";
 import { decideUpdateFeatures, type QuorumVersion } from "./update-features.ts";
 import { decideAlterUsers } from "./users.ts";
@@ -32,7 +33,6 @@ interface ForwardContext {
   mutationQuota(image: MetadataImage): MutationQuota;
 }
 
-type Decide<Res> = (image: MetadataImage) => ControllerDecision<Res>;
 /** Decodes the request and draws the random numbers that its decision needs. */
 type Prepare = (request: ForwardRequest, context: ForwardContext) => Decide<Uint8Array>;
 
@@ -45,8 +45,8 @@ function prepareWith<Req, Res>(
     api.key,
     ({ apiVersion, body }, context) => {
       const decide = prepare(decodeMessage(api.request, apiVersion, body), context);
-      return (image) => {
-        const { records, reply } = decide(image);
+      return function* (image): Steps<ControllerDecision<Uint8Array>> {
+        const { records, reply } = yield* asSteps(decide(image));
         return { records, reply: encodeMessage(api.response, apiVersion, reply as Input<Res>) };
       };
     },

@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { errorName } from "../../proto/errors.ts";
 import type { SessionBeat } from "../../proto/peer/peer-api.ts";
 import { DecisionHarness } from "../../test/support/controller/decision-harness.ts";
+import { finish } from "../machine/steps.ts";
 import type { BrokerImage } from "../metadata/image.ts";
 import { BrokerSessions, heartbeatRecords, heartbeatResponse } from "./heartbeats.ts";
 
@@ -49,7 +50,7 @@ describe("heartbeats", () => {
     const isUnfenced = (metadataEnd: number, end: number): boolean => {
       const start = sessions.heartbeat(fenced, metadataEnd, end);
       const beat = beatOf(harness, 1, { metadataEnd });
-      return heartbeatRecords(image, beat, harness.settings, start).length > 0;
+      return finish(heartbeatRecords(image, beat, harness.settings, start)).length > 0;
     };
     expect(isUnfenced(epoch + 1, epoch + 20)).toBe(false);
     // What comes later need not be there.
@@ -61,7 +62,7 @@ describe("heartbeats", () => {
     const harness = DecisionHarness.withBrokers(1);
     const sessions = new BrokerSessions({ ticks: 5, graceTicks: 1, missedTicks: 2 });
     const stale = beatOf(harness, 1, { brokerEpoch: 0 });
-    expect(heartbeatRecords(harness.image, stale, harness.settings)).toEqual([]);
+    expect(finish(heartbeatRecords(harness.image, stale, harness.settings))).toEqual([]);
     const response = heartbeatResponse(harness.image, stale, sessions);
     expect(errorName(response.errorCode)).toBe("STALE_BROKER_EPOCH");
     const unknown = heartbeatResponse(harness.image, beatOf(harness, 7), sessions);

@@ -5,6 +5,7 @@
 // Sources: KIP-631, KIP-858 (failed directories); Kafka, BrokerHeartbeatManager
 import { ErrorCode } from "../../proto/errors.ts";
 import type { SessionAnswer, SessionBeat } from "../../proto/peer/peer-api.ts";
+import type { Steps } from "../machine/steps.ts";
 import { allPartitions, type BrokerImage, isActive, type MetadataImage } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
 import { activeBrokerRecords, inactiveBrokerRecords, withBrokers } from "./elections.ts";
@@ -21,12 +22,12 @@ export function senderOf(image: MetadataImage, beat: SessionBeat): BrokerImage |
  * The records that a heartbeat causes; none for most heartbeats. `sessionStart`: the end of the metadata when
  * the broker's session began.
  */
-export function heartbeatRecords(
+export function* heartbeatRecords(
   image: MetadataImage,
   beat: SessionBeat,
   settings: ControllerSettings,
   sessionStart = 0,
-): NewRecord[] {
+): Steps<NewRecord[]> {
   const broker = senderOf(image, beat);
   if (typeof broker === "number") return [];
   const { id, epoch } = broker;
@@ -44,7 +45,7 @@ export function heartbeatRecords(
       inControlledShutdown: startsShutdown ? 1 : 0,
       logDirs: hasLostDirectory ? directoryIds : null,
     });
-    records.push(...inactiveBrokerRecords(after, new Set([id]), settings.topics));
+    records.push(...(yield* inactiveBrokerRecords(after, new Set([id]), settings.topics)));
   }
   // A broker that has not applied its own registration does not yet know what it leads and follows. One that
   // was cut off still believes that it leads partitions which have moved to others.
@@ -53,21 +54,21 @@ export function heartbeatRecords(
   if (broker.fenced && canUnfence && !hasLostDirectory) {
     records.push({ type: "UnfenceBroker", id, epoch });
     const after = withBrokers(image, { ...broker, fenced: false });
-    records.push(...activeBrokerRecords(after, id, settings.topics));
+    records.push(...(yield* activeBrokerRecords(after, id, settings.topics)));
   }
   return records;
 }
 
 /** Fences brokers whose sessions have expired. All at once, so that none of them is elected. */
-export function fenceRecords(
+export function* fenceRecords(
   image: MetadataImage,
   brokers: readonly BrokerImage[],
   settings: ControllerSettings,
-): NewRecord[] {
+): Steps<NewRecord[]> {
   const fences = brokers.map(({ id, epoch }): NewRecord => ({ type: "FenceBroker", id, epoch }));
   const after = withBrokers(image, ...brokers.map((broker) => ({ ...broker, fenced: true })));
   const ids = new Set(brokers.map(({ id }) => id));
-  return [...fences, ...inactiveBrokerRecords(after, ids, settings.topics)];
+  return [...fences, ...(yield* inactiveBrokerRecords(after, ids, settings.topics))];
 }
 
 /** `image` must be the committed one, since the broker acts on the response. */
@@ -165,6 +166,11 @@ export class BrokerSessions {
       shutdownEnd: known?.shutdownEnd ?? null,
     });
     return began;
+  }
+
+  /** The metadata end offset at the start of the session; infinite without a session. */
+  startOf(broker: BrokerImage): number {
+    return this.#sessionOf(broker.id, broker.epoch)?.start ?? Number.POSITIVE_INFINITY;
   }
 
   /** The broker is fenced although it is alive. It stays so until it has applied the metadata up to `end`. */

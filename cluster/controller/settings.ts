@@ -3,11 +3,17 @@
 import type { Uuid } from "../../base/uuid.ts";
 import type { ErrorName } from "../../proto/errors.ts";
 import type { Decision } from "../machine/state-machine.ts";
+import type { Steps } from "../machine/steps.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
 
 /** Records for the metadata log, and the reply to send once they are committed. */
 export type ControllerDecision<Reply> = Decision<NewRecord, Reply>;
+
+/** A decision that can affect thousands of partitions is made in steps. */
+export type Decide<Reply> = (
+  image: MetadataImage,
+) => ControllerDecision<Reply> | Steps<ControllerDecision<Reply>>;
 
 /** Why one item of a request fails, while the others may succeed. */
 export interface ApiError {

@@ -5,6 +5,7 @@ import { zeroUuid } from "../../base/uuid.ts";
 import { BrokerError, errorName } from "../../proto/errors.ts";
 import type { CreateTopicsRequestCreatableTopic } from "../../proto/kafka/generated/messages.ts";
 import { DecisionHarness, uuid } from "../../test/support/controller/decision-harness.ts";
+import { finish } from "../machine/steps.ts";
 import { findTopic } from "../metadata/image.ts";
 import { decideCreatePartitions, decideCreateTopics, decideDeleteTopics } from "./topics.ts";
 
@@ -172,7 +173,7 @@ describe("CreateTopics", () => {
     ];
     const context = { settings: harness.settings, topicIds: ["a", "b", "c", "d"], seed: 1 };
     const request = { topics, timeoutMs: 0, validateOnly: false };
-    const { reply } = decideCreateTopics(crowded, request, context);
+    const { reply } = finish(decideCreateTopics(crowded, request, context));
     expect(reply.topics.map(({ errorCode }) => errorName(errorCode))).toEqual([
       "NONE",
       "POLICY_VIOLATION",

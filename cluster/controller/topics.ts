@@ -19,6 +19,7 @@ import type {
   DeleteTopicsRequest,
   DeleteTopicsResponse,
 } from "../../proto/kafka/generated/messages.ts";
+import type { Steps } from "../machine/steps.ts";
 import { resourceTypes } from "../metadata/apply.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
@@ -95,19 +96,20 @@ interface CreateTopicsContext {
   readonly mutations?: MutationQuota;
 }
 
-export function decideCreateTopics(
+export function* decideCreateTopics(
   image: MetadataImage,
   request: CreateTopicsRequest,
   context: CreateTopicsContext,
-): ControllerDecision<CreateTopicsResponse> {
+): Steps<ControllerDecision<CreateTopicsResponse>> {
   const mutations = quotaOf(request, context);
   const creation = new TopicCreation(image, { ...context, mutations });
   const duplicates = duplicatesOf(request.topics.map(({ name }) => name));
   const refused = new Set<string>();
   const topics: NewTopicResult[] = [];
   for (const [index, topic] of request.topics.entries()) {
+    yield;
     const { name } = topic;
-    if (!duplicates.has(name)) topics.push(creation.create(topic, index));
+    if (!duplicates.has(name)) topics.push(yield* creation.create(topic, index));
     else if (!refused.has(name)) topics.push(failedTopic(name, duplicateTopic));
     refused.add(name);
   }
@@ -147,7 +149,7 @@ class TopicCreation {
     this.#replicas = new ReplicaCounts(image);
   }
 
-  create(requested: NewTopic, index: number): NewTopicResult {
+  *create(requested: NewTopic, index: number): Steps<NewTopicResult> {
     const { settings, topicIds, seed, mutations } = this.#context;
     const problem = this.#nameProblem(requested.name) ?? configProblem(requested, settings.topics);
     if (problem !== null) return failedTopic(requested.name, problem);
@@ -166,7 +168,7 @@ class TopicCreation {
     const topicId = topicIds[index]!;
     this.#names.add(topic.name);
     this.#partitions += assignment.length;
-    this.#addRecords(topic, topicId, assignment);
+    yield* this.#addRecords(topic, topicId, assignment);
     const isDescribed = this.#created++ < limits.describedNewTopicsMax;
     return {
       name: topic.name,
@@ -210,7 +212,7 @@ class TopicCreation {
     return this.#partitions + assignment.length > limits.partitionsPerRequestMax ? tooManyPartitions : null;
   }
 
-  #addRecords(topic: NewTopic, topicId: Uuid, assignment: ReplicaAssignment): void {
+  *#addRecords(topic: NewTopic, topicId: Uuid, assignment: ReplicaAssignment): Steps<void> {
     const { settings } = this.#context;
     this.records.push({ type: "Topic", name: topic.name, topicId });
     for (const { name, value } of topic.configs)
@@ -223,8 +225,10 @@ class TopicCreation {
       });
     const ownMinIsr = topic.configs.find(({ name }) => name === minIsrConfig)?.value;
     const minIsr = Number(ownMinIsr ?? settings.topics.effective(this.#image, topic.name, minIsrConfig).text);
-    for (const [partitionId, replicas] of assignment.entries())
+    for (const [partitionId, replicas] of assignment.entries()) {
+      yield;
       this.records.push(newPartitionRecord(this.#image, { topicId, partitionId, replicas, minIsr }));
+    }
   }
 }
 

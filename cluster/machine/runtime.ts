@@ -8,7 +8,7 @@
 // Invariants: a request is decided on the speculative state, with everything proposed before it. Its reply is
 // sent once its records, or those it was decided on, are committed and published. When leadership ends, the
 // speculative state is dropped and all waiting requests are refused. A decision and its append happen in one
-// turn, so no lock or queue is needed.
+// turn, so no lock is needed; proposal-queue.ts handles decisions that take longer.
 import { assert, InvariantError } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
@@ -54,6 +54,12 @@ interface Leadership<State> {
   readonly epoch: number;
   state: State;
   end: number;
+}
+
+export interface EncodedRecord<Rec> {
+  readonly value: Uint8Array;
+  /** Decoded from `value`, so that the leader replays exactly what the others will read. */
+  readonly record: Rec;
 }
 
 interface Waiting {
@@ -128,18 +134,43 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
    * committed anyway), or with THROTTLING_QUOTA_EXCEEDED.
    */
   propose<Reply>(decide: (state: State, now: Moment) => Decision<Written, Reply>): Promise<Reply> {
-    const leading = this.#leading;
-    if (leading === null || this.#closed) return Promise.reject(this.#refuse("it does not lead"));
-    if (this.#waiting.length >= this.#options.pendingMax) return Promise.reject(this.#overloaded());
+    return this.proposeEncoded((state, now) => {
+      const decision = decide(state, now);
+      return { ...decision, records: decision.records.map((record) => this.encode(record)) };
+    });
+  }
+
+  encode(record: Written): EncodedRecord<Rec> {
+    const value = this.#machine.encode(record);
+    return { value, record: this.#machine.decode(value) };
+  }
+
+  /** Null if a proposal that began in `epoch` can continue. `queued`: how many others are ahead of it. */
+  refusal(epoch: number | null, queued = 0): BrokerError | null {
+    if (this.#leading?.epoch !== epoch || this.#closed) return this.#refuse("it does not lead");
+    return this.#waiting.length + queued >= this.#options.pendingMax ? this.#overloaded() : null;
+  }
+
+  /** Rejects with the error of a decision, or ends the process if an invariant is broken. */
+  failDecision(error: unknown): Promise<never> {
+    return error instanceof InvariantError ? this.#halt("deciding a request", error) : Promise.reject(error);
+  }
+
+  /** Like `propose`, with the results of `encode`. */
+  proposeEncoded<Reply>(
+    decide: (state: State, now: Moment) => Decision<EncodedRecord<Rec>, Reply>,
+  ): Promise<Reply> {
+    const refusal = this.refusal(this.epoch);
+    if (refusal !== null) return Promise.reject(refusal);
+    const leading = this.#leading!;
     const { clock } = this.#options;
-    let decision: Decision<Written, Reply>;
+    let decision: Decision<EncodedRecord<Rec>, Reply>;
     let appended: AppendResult | null;
     try {
       decision = decide(leading.state, { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() });
       appended = this.#append(leading, decision.records);
     } catch (error) {
-      if (error instanceof InvariantError) return this.#halt("deciding a request", error);
-      return Promise.reject(error);
+      return this.failDecision(error);
     }
     appended?.committed.catch((error) => {
       if (this.#leading === leading) this.#endLeadership(String(error));
@@ -192,16 +223,15 @@ export class MachineRuntime<State, Rec, Change, Written = Rec> implements Journa
 
   // ---- Internals ----
 
-  #append(leading: Leadership<State>, records: readonly Written[]): AppendResult | null {
+  #append(leading: Leadership<State>, records: readonly EncodedRecord<Rec>[]): AppendResult | null {
     if (records.length === 0) return null;
     assert(this.#journal !== null, `${this.#machine.name}: no journal was attached`);
-    const values = records.map((record) => this.#machine.encode(record));
+    const values = records.map(({ value }) => value);
     const timestamp = this.#options.clock.wallMs();
     const appended = this.#journal.append(values, { epoch: leading.epoch, timestamp });
-    // Decoded again, so that this node replays exactly what the others will read.
-    const entries = values.map((value, index) => ({
+    const entries = records.map(({ record }, index) => ({
       envelope: { offset: appended.baseOffset + index, epoch: leading.epoch, timestamp },
-      record: this.#machine.decode(value),
+      record,
     }));
     // The records are already in the log. If this node cannot replay them, no node can.
     leading.state = this.#guarded("replaying a proposal", () => {

@@ -14,6 +14,7 @@ import type {
   TopicSettings,
 } from "../../../cluster/controller/settings.ts";
 import { decideCreateTopics } from "../../../cluster/controller/topics.ts";
+import { asSteps, finish, type Steps } from "../../../cluster/machine/steps.ts";
 import { applyRecords } from "../../../cluster/metadata/apply.ts";
 import {
   allPartitions,
@@ -107,7 +108,8 @@ export class DecisionHarness {
   }
 
   /** Applies the records and returns the reply. */
-  commit<Reply>(decision: ControllerDecision<Reply>): Reply {
+  commit<Reply>(work: ControllerDecision<Reply> | Steps<ControllerDecision<Reply>>): Reply {
+    const decision = finish(asSteps(work));
     this.apply(decision.records);
     return decision.reply;
   }
@@ -161,7 +163,7 @@ export class DecisionHarness {
       ...change,
     };
     this.alive.add(id);
-    this.apply(heartbeatRecords(this.image, beat, this.settings));
+    this.apply(finish(heartbeatRecords(this.image, beat, this.settings)));
   }
 
   /** Starts new processes of these brokers, which are then unfenced. */
@@ -176,7 +178,7 @@ export class DecisionHarness {
   fence(...ids: number[]): void {
     for (const id of ids) this.alive.delete(id);
     const brokers = ids.map((id) => this.image.brokers.get(id)!);
-    this.apply(fenceRecords(this.image, brokers, this.settings));
+    this.apply(finish(fenceRecords(this.image, brokers, this.settings)));
   }
 
   createTopic(
