@@ -4,10 +4,15 @@ import { compareText } from "../../base/text.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
-import type { MetadataResponseMetadataResponseTopic } from "../../proto/kafka/generated/messages.ts";
+import type {
+  CreateTopicsRequestCreatableTopic,
+  MetadataResponseMetadataResponseTopic,
+} from "../../proto/kafka/generated/messages.ts";
 import { brokerError, ClientError } from "../errors.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import { type AdminCalls, ThrottledError } from "./admin-calls.ts";
+import { changeTopics, type TopicResult } from "./change-topics.ts";
+import { describeConfigs } from "./config-calls.ts";
 import { sendCreateTopics } from "./topic-defaults.ts";
 
 /** A topic to create. */
@@ -83,21 +88,15 @@ export interface RecordsDeleted extends TopicPartition {
 /** In DeleteRecords: up to the high watermark. */
 const highWatermark = -1;
 
-interface TopicResult {
-  readonly name: string | null;
-  readonly errorCode: number;
-  readonly errorMessage: string | null;
-}
-
 /** Throws the first error, with the names of the other topics that failed. */
-function throwFailures(what: string, results: readonly TopicResult[], hint = ""): void {
+function throwFailures(what: string, results: readonly TopicResult[]): void {
   const failed = results.filter(({ errorCode }) => errorCode !== ErrorCode.NONE);
   const first = failed[0];
   if (first === undefined) return;
   const others = failed.slice(1).map(({ name }) => name);
   const error = brokerError(`${what} ${first.name}`, first.errorCode, first.errorMessage);
   const rest = others.length === 0 ? "" : `; ${others.join(", ")} failed too`;
-  throw new BrokerError(error.errorName, `${error.message}${hint}${rest}`);
+  throw new BrokerError(error.errorName, `${error.message}${rest}`);
 }
 
 /** The broker's error would be retried. */
@@ -105,42 +104,45 @@ function unknownTopic(what: string, name: string): ClientError {
   return new ClientError("UNKNOWN_TOPIC", `${what} topic ${name}: the cluster has no such topic`);
 }
 
-interface TopicChange<Item, Row> {
-  readonly what: string;
-  readonly items: readonly Item[];
-  send(items: readonly Item[]): Promise<{ readonly throttleTimeMs: number; readonly rows: readonly Row[] }>;
-  /**
-   * Throws for failed topics. `isRepeated`: an earlier attempt, whose outcome is unknown, may have worked.
-   */
-  check(rows: readonly Row[], isRepeated: boolean): void;
+/** A guess at `num.partitions`, which only affects the size of requests. */
+const assumedPartitions = 10;
+
+/** The number of partitions of each topic; 0 if it does not exist. Omits topics that cannot be described. */
+async function partitionCounts(
+  calls: AdminCalls,
+  names: readonly string[],
+): Promise<Map<string | null, number>> {
+  const body = { topics: names.map((name) => ({ name })), allowAutoTopicCreation: false };
+  const { topics } = await calls.toController(apis.Metadata, body);
+  const known = topics.filter(
+    ({ errorCode, partitions }) =>
+      partitions.length > 0 || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+  );
+  return new Map(known.map(({ name, partitions }) => [name, partitions.length]));
 }
 
-/**
- * A mutation quota (KIP-599) may admit some topics of a request and throttle the others. Only those are sent
- * again, after the throttle time, and failures are reported once no topic is throttled.
- */
-async function changeTopics<Item extends { readonly name: string }, Row extends TopicResult>(
+/** Throws a retriable error while the broker that responds knows fewer partitions than `countMin`. */
+async function describeChanged(calls: AdminCalls, name: string, countMin: number): Promise<TopicDescription> {
+  const [topic] = await fetchDescriptions(calls, [name], { skipMissing: true });
+  if (topic !== undefined && topic.partitions.length >= countMin) return topic;
+  throw brokerError(`describe topic ${name}`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
+}
+
+/** False also if the settings cannot be read. */
+async function isAsRequested(
   calls: AdminCalls,
-  { what, items, send, check }: TopicChange<Item, Row>,
-): Promise<Row[]> {
-  const results = new Map<string | null, Row>();
-  const isPending = ({ name }: Item): boolean => results.get(name)?.errorCode !== ErrorCode.NONE;
-  const isThrottled = ({ errorCode }: Row): boolean => errorCode === ErrorCode.THROTTLING_QUOTA_EXCEEDED;
-  let pending = items;
-  let throttledAttempts = 0;
-  return await calls.retry(what, async (retries) => {
-    const { throttleTimeMs, rows } = await send(pending);
-    for (const row of rows) results.set(row.name, row);
-    const throttled = new Set(rows.filter(isThrottled).map(({ name }) => name));
-    if (throttled.size > 0) {
-      throttledAttempts++;
-      pending = items.filter(({ name }) => throttled.has(name));
-      throw new ThrottledError(`topic ${[...throttled][0]}`, throttleTimeMs);
-    }
-    pending = items.filter(isPending);
-    check([...results.values()], retries > throttledAttempts);
-    return [...results.values()];
-  });
+  { name, partitions }: TopicDescription,
+  wanted: CreateTopicsRequestCreatableTopic,
+): Promise<boolean> {
+  const { numPartitions, replicationFactor, assignments } = wanted;
+  const hasLayout =
+    [-1, partitions.length].includes(assignments.length || numPartitions) &&
+    [-1, partitions[0]!.replicas.length].includes(replicationFactor) &&
+    assignments.every(({ brokerIds }, index) => brokerIds.join() === partitions[index]!.replicas.join());
+  if (!hasLayout || wanted.configs.length === 0) return hasLayout;
+  const [found] = await describeConfigs(calls, [{ type: "topic", name }], {}).catch(() => []);
+  const values = new Map(found?.configs.map((config) => [config.name, config.value]));
+  return wanted.configs.every((config) => values.get(config.name) === config.value);
 }
 
 export async function createTopics(
@@ -165,11 +167,22 @@ export async function createTopics(
       const response = await sendCreateTopics(calls, { topics: [...items], ...rest });
       return { throttleTimeMs: response.throttleTimeMs, rows: response.topics };
     },
-    check(rows, isRepeated) {
-      const exists = rows.some(({ errorCode }) => errorCode === ErrorCode.TOPIC_ALREADY_EXISTS);
-      const hint = " (an earlier attempt, whose response was lost, may have created it)";
-      throwFailures("create topic", rows, isRepeated && exists ? hint : "");
+    sizeOf: ({ numPartitions, assignments, configs }) =>
+      1 + configs.length + (assignments.length || (numPartitions < 0 ? assumedPartitions : numPartitions)),
+    countsOf: rest.validateOnly ? null : (names) => partitionCounts(calls, names),
+    async recognize(item, row, countBefore) {
+      if (row.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS || countBefore !== 0) return null;
+      const topic = await describeChanged(calls, item.name, 1);
+      if (!(await isAsRequested(calls, topic, item))) return null;
+      const { topicId, partitions } = topic;
+      return {
+        ...row,
+        topicId,
+        numPartitions: partitions.length,
+        replicationFactor: partitions[0]!.replicas.length,
+      };
     },
+    check: (rows) => throwFailures("create topic", rows),
   });
   return created.map(({ name, topicId, numPartitions: partitions, replicationFactor }) => ({
     name,
@@ -192,13 +205,13 @@ export async function deleteTopics(calls: AdminCalls, names: readonly string[]):
       const { throttleTimeMs, responses } = await calls.toController(apis.DeleteTopics, body);
       return { throttleTimeMs, rows: responses };
     },
-    check(rows, isRepeated) {
+    sizeOf: () => assumedPartitions,
+    countsOf: (topics) => partitionCounts(calls, topics),
+    recognize: async (_, row, countBefore) => (isUnknown(row) && countBefore !== 0 ? row : null),
+    check(rows) {
       const unknown = rows.find(isUnknown);
-      if (unknown !== undefined && !isRepeated) throw unknownTopic("delete", unknown.name ?? "");
-      throwFailures(
-        "delete topic",
-        rows.filter((row) => !isUnknown(row)),
-      );
+      if (unknown !== undefined) throw unknownTopic("delete", unknown.name ?? "");
+      throwFailures("delete topic", rows);
     },
   });
 }
@@ -339,6 +352,18 @@ export async function createPartitions(
         ...rest,
       });
       return { throttleTimeMs, rows: results };
+    },
+    sizeOf: ({ count }) => count,
+    countsOf: rest.validateOnly ? null : (names) => partitionCounts(calls, names),
+    async recognize({ name, count, assignments }, row, countBefore = count) {
+      if (row.errorCode !== ErrorCode.INVALID_PARTITIONS || countBefore >= count) return null;
+      // A count above the broker's limit has the same error. Kafka and Ottla both use these words.
+      if (row.errorMessage?.includes("already has") === false) return null;
+      const { partitions } = await describeChanged(calls, name, countBefore + 1);
+      const isPlaced = (assignments ?? []).every(
+        ({ brokerIds }, index) => brokerIds.join() === partitions[countBefore + index]?.replicas.join(),
+      );
+      return partitions.length === count && isPlaced ? row : null;
     },
     check(rows) {
       const unknown = rows.find(({ errorCode }) => errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
