@@ -98,6 +98,7 @@ async function createTopic(controller: Controller, topic: NewTopic): Promise<str
     apiVersion: 7,
     clientId: "",
     principal: null,
+    requestId: "",
     body,
   });
   if (result.errorCode !== 0) return errorName(result.errorCode);
@@ -181,7 +182,14 @@ describe("the bootstrap user", () => {
       const { request, key: apiKey } = apis.UpdateFeatures;
       const featureUpdates = [{ feature: "metadata.version", maxVersionLevel, upgradeType: 2 }];
       const body = encodeMessage(request, 1, { featureUpdates });
-      await controllers[index]!.forward({ apiKey, apiVersion: 1, clientId: "", principal: null, body });
+      await controllers[index]!.forward({
+        apiKey,
+        apiVersion: 1,
+        clientId: "",
+        principal: null,
+        requestId: "",
+        body,
+      });
     };
     const usersAfterTicks = async (): Promise<string[]> => {
       clock.advance(200);
@@ -302,7 +310,14 @@ describe("the active controller", () => {
     ];
     for (const apiVersion of [2, 7]) {
       const body = encodeMessage(request, apiVersion, { topics });
-      const result = await first.forward({ apiKey: key, apiVersion, clientId: "", principal: null, body });
+      const result = await first.forward({
+        apiKey: key,
+        apiVersion,
+        clientId: "",
+        principal: null,
+        requestId: "",
+        body,
+      });
       expect(result.errorCode).toBe(0);
       const decoded = decodeMessage(response, apiVersion, result.body);
       expect(decoded.topics.map(({ errorCode }) => errorName(errorCode))).toEqual([
@@ -317,12 +332,20 @@ describe("the active controller", () => {
       apiVersion: 6,
       clientId: "",
       principal: null,
+      requestId: "",
       body,
     });
     expect(decodeMessage(deletion.response, 6, result.body).responses[0]!.errorCode).toBe(0);
     expect(first.image.topics.size).toBe(0);
     const forwardMalformed = async (apiKey: number, apiVersion: number): Promise<string> => {
-      const call = { apiKey, apiVersion, clientId: "", principal: null, body: Uint8Array.of(255, 255, 255) };
+      const call = {
+        apiKey,
+        apiVersion,
+        clientId: "",
+        principal: null,
+        requestId: "",
+        body: Uint8Array.of(255, 255, 255),
+      };
       return errorName((await first.forward(call)).errorCode);
     };
     expect(await forwardMalformed(key, 7)).toBe("INVALID_REQUEST");

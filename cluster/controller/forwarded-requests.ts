@@ -2,7 +2,7 @@
 // responses are in the Kafka encoding.
 import type { Hashes } from "../../base/ports/hashes.ts";
 import type { Random } from "../../base/ports/random.ts";
-import { randomUuid } from "../../base/uuid.ts";
+import { randomUuid, type Uuid } from "../../base/uuid.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
@@ -39,12 +39,12 @@ type Prepare = (request: ForwardRequest, context: ForwardContext) => Decide<Uint
 /** Builds an entry of `byApiKey`. */
 function prepareWith<Req, Res>(
   api: ApiDefinition<Req, Res>,
-  prepare: (request: Req, context: ForwardContext) => Decide<Res>,
+  prepare: (request: Req, context: ForwardContext, requestId: string) => Decide<Res>,
 ): [number, Prepare] {
   return [
     api.key,
-    ({ apiVersion, body }, context) => {
-      const decide = prepare(decodeMessage(api.request, apiVersion, body), context);
+    ({ apiVersion, body, requestId }, context) => {
+      const decide = prepare(decodeMessage(api.request, apiVersion, body), context, requestId);
       return function* (image): Steps<ControllerDecision<Uint8Array>> {
         const { records, reply } = yield* asSteps(decide(image));
         return { records, reply: encodeMessage(api.response, apiVersion, reply as Input<Res>) };
@@ -63,12 +63,40 @@ function decideWith<Req, Res>(
   });
 }
 
+/** Each attempt of a request gives a topic the same id, by which a later attempt recognizes it. */
+function topicIdOf(
+  { random, hashes }: ForwardContext,
+  image: MetadataImage,
+  requestId: string,
+  index: number,
+): Uuid {
+  if (requestId === "") return randomUuid(random);
+  let draws = 0;
+  const bytes = (): Uint8Array => hashes.hash("sha256", Buffer.from(`${requestId} ${index} ${draws++}`));
+  for (;;) {
+    const topicId = randomUuid({ ...random, bytes });
+    // The topic may have been deleted between two attempts.
+    if (!image.removedTopicIds.has(topicId)) return topicId;
+  }
+}
+
 const byApiKey: ReadonlyMap<number, Prepare> = new Map([
-  prepareWith(apis.CreateTopics, (request, { settings, random, mutationQuota }) => {
-    const topicIds = request.topics.map(() => randomUuid(random));
+  prepareWith(apis.CreateTopics, (request, context, requestId) => {
+    const { settings, random, mutationQuota } = context;
     const seed = random.uint32();
-    return (image) =>
-      decideCreateTopics(image, request, { settings, topicIds, seed, mutations: mutationQuota(image) });
+    return function* (image) {
+      const topicIds: Uuid[] = [];
+      for (const index of request.topics.keys()) {
+        topicIds.push(topicIdOf(context, image, requestId, index));
+        yield;
+      }
+      return yield* decideCreateTopics(image, request, {
+        settings,
+        topicIds,
+        seed,
+        mutations: mutationQuota(image),
+      });
+    };
   }),
   prepareWith(apis.CreatePartitions, (request, { settings, random, mutationQuota }) => {
     const seed = random.uint32();

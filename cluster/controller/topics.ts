@@ -88,7 +88,7 @@ type NewTopicResult = CreateTopicsResponseCreatableTopicResult;
 
 interface CreateTopicsContext {
   readonly settings: ControllerSettings;
-  /** An unused id for each topic of the request. */
+  /** An id for each topic of the request: unused, unless an earlier attempt has created the topic. */
   readonly topicIds: readonly Uuid[];
   /** A random integer in [0, 2^32). */
   readonly seed: number;
@@ -151,9 +151,19 @@ class TopicCreation {
 
   *create(requested: NewTopic, index: number): Steps<NewTopicResult> {
     const { settings, topicIds, seed, mutations } = this.#context;
-    const problem = this.#nameProblem(requested.name) ?? configProblem(requested, settings.topics);
+    const topicId = topicIds[index]!;
+    const own = findTopic(this.#image, requested.name);
+    const isOwn = own?.topicId === topicId;
+    const problem =
+      (isOwn ? null : this.#nameProblem(requested.name)) ?? configProblem(requested, settings.topics);
     if (problem !== null) return failedTopic(requested.name, problem);
     const topic = { ...requested, configs: plainConfigs(requested, settings.topics) };
+    if (isOwn)
+      return this.#result(
+        topic,
+        topicId,
+        own.partitions.map(({ replicas }) => replicas),
+      );
     const count = topic.numPartitions === -1 ? settings.partitionsDefault : topic.numPartitions;
     if (topic.assignments.length === 0 && !this.#placements.admit(count))
       return failedTopic(topic.name, tooManyPartitions);
@@ -165,10 +175,14 @@ class TopicCreation {
       this.#replicas.addAll(assignment);
     if (excess !== null) return failedTopic(topic.name, excess);
     if (!mutations.admit(assignment.length)) return failedTopic(topic.name, overQuota);
-    const topicId = topicIds[index]!;
     this.#names.add(topic.name);
-    this.#partitions += assignment.length;
     yield* this.#addRecords(topic, topicId, assignment);
+    return this.#result(topic, topicId, assignment);
+  }
+
+  #result(topic: NewTopic, topicId: Uuid, assignment: ReplicaAssignment): NewTopicResult {
+    const { settings } = this.#context;
+    this.#partitions += assignment.length;
     const isDescribed = this.#created++ < limits.describedNewTopicsMax;
     return {
       name: topic.name,

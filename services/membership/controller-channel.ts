@@ -5,6 +5,7 @@ import { InvariantError } from "../../base/assert.ts";
 import { Backoff } from "../../base/backoff.ts";
 import type { Clock } from "../../base/ports/clock.ts";
 import type { Random } from "../../base/ports/random.ts";
+import { randomUuid } from "../../base/uuid.ts";
 import type { CancelSignal } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type {
@@ -60,7 +61,7 @@ export class ControllerChannel implements ControllerPort {
     signal: Pick<CancelSignal, "cancelled">,
   ): Promise<ForwardedChange> {
     const { timeoutMs, principal = null, ...forwarded } = request;
-    const call = { ...forwarded, principal };
+    const call = { ...forwarded, principal, requestId: randomUuid(this.#options.random) };
     const name = `API ${call.apiKey}`;
     let attempts = 0;
     const { errorCode, body, metadataEnd } = await this.#retry(name, timeoutMs, (controller, leftMs) => {

@@ -130,7 +130,14 @@ describe("calls between nodes", () => {
       }),
     });
     const caller = connect(server.address.port);
-    const request = { apiKey: 19, apiVersion: 7, clientId: "c", principal: null, body: Uint8Array.of(1, 2) };
+    const request = {
+      apiKey: 19,
+      apiVersion: 7,
+      clientId: "c",
+      principal: null,
+      requestId: "",
+      body: Uint8Array.of(1, 2),
+    };
     const response = await caller.forward(request, { timeoutMs: 5000 });
     expect([...response.body]).toEqual([19, 1, 2]);
     const registration = {
@@ -154,7 +161,14 @@ describe("calls between nodes", () => {
       allocateProducerIds: async () => Promise.reject(new Error("broken disk")),
     });
     const caller = connect(server.address.port);
-    const request = { apiKey: 0, apiVersion: 0, clientId: "", principal: null, body: new Uint8Array(0) };
+    const request = {
+      apiKey: 0,
+      apiVersion: 0,
+      clientId: "",
+      principal: null,
+      requestId: "",
+      body: new Uint8Array(0),
+    };
     await expect(caller.forward(request, { timeoutMs: 100 })).rejects.toThrow(/Forward to .*Deadline/i);
     const ids = { nodeId: 1, brokerEpoch: 1 };
     await expect(caller.allocateProducerIds(ids, { timeoutMs: 5000 })).rejects.toThrow("broken disk");
@@ -166,7 +180,14 @@ describe("calls between nodes", () => {
   it("reject when the caller is closed", async () => {
     const server = await serve({ forward: () => new Promise(() => {}) });
     const caller = connect(server.address.port);
-    const request = { apiKey: 0, apiVersion: 0, clientId: "", principal: null, body: new Uint8Array(0) };
+    const request = {
+      apiKey: 0,
+      apiVersion: 0,
+      clientId: "",
+      principal: null,
+      requestId: "",
+      body: new Uint8Array(0),
+    };
     const failed = expect(caller.forward(request, { timeoutMs: 60_000 })).rejects.toThrow();
     setTimeout(() => caller.close(), 50);
     await failed;
@@ -389,7 +410,14 @@ async function movingAddress(): Promise<{ port: number; leadsTo: { port: number 
 }
 
 describe("an address that leads to another node", () => {
-  const forward = { apiKey: 1, apiVersion: 0, clientId: "", principal: null, body: new Uint8Array(0) };
+  const forward = {
+    apiKey: 1,
+    apiVersion: 0,
+    clientId: "",
+    principal: null,
+    requestId: "",
+    body: new Uint8Array(0),
+  };
   const answered = async () => ({ errorCode: 0, body: new Uint8Array(0), metadataEnd: 0 });
 
   it("is resolved again after calls and streams", async () => {

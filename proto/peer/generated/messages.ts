@@ -14,6 +14,8 @@ export interface ForwardRequest {
   body: Uint8Array;
   /** Whose mutation quota applies. Null in a node's own requests, and while the cluster has no quotas. */
   principal: string | null;
+  /** Unique, and the same in each attempt. Empty from releases that do not send it. */
+  requestId: string;
 }
 
 export const forwardRequestTable: MessageTable<ForwardRequest> = {
@@ -24,6 +26,7 @@ export const forwardRequestTable: MessageTable<ForwardRequest> = {
     { id: 3, name: "clientId", type: "string" },
     { id: 4, name: "body", type: "bytes" },
     { id: 5, name: "principal", type: "string", optional: true },
+    { id: 6, name: "requestId", type: "string" },
   ],
 };
 
