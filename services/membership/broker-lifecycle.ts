@@ -65,8 +65,8 @@ export interface LifecycleOptions {
 interface Session {
   readonly leader: number;
   readonly stream: PeerStream<SessionBeat, SessionAnswer>;
-  /** The time of the controller's last response. */
-  lastResponseMs: number;
+  /** Heartbeat intervals since the last response. A stall of this process counts as one. */
+  silentIntervals: number;
   isAccepted: boolean;
 }
 
@@ -91,6 +91,11 @@ export class BrokerLifecycle {
   /** The controller that handles a registration; -1: none. */
   #registeringWith = -1;
   #session: Session | null = null;
+  /**
+   * The stream of the last session that this broker gave up. It stays open until the next one works, because
+   * the controller takes a closed stream for a crash.
+   */
+  #abandoned: Session["stream"] | null = null;
   #heartbeatTimer: Timer | null = null;
   #retryTimer: Timer | null = null;
   #isHeartbeatPlanned = false;
@@ -114,9 +119,9 @@ export class BrokerLifecycle {
     return clock.monotonicMs() - this.#lastAcceptedMs > sessionTimeoutMs;
   }
 
-  #isSilent({ lastResponseMs }: Session): boolean {
-    const { clock, sessionTimeoutMs } = this.#options;
-    return clock.monotonicMs() - lastResponseMs > sessionTimeoutMs / 2;
+  #isSilent({ silentIntervals }: Session): boolean {
+    const { heartbeatIntervalMs, sessionTimeoutMs } = this.#options;
+    return (silentIntervals - 1) * heartbeatIntervalMs >= sessionTimeoutMs / 2;
   }
 
   start(registration: RegisterBrokerRequest): void {
@@ -169,6 +174,7 @@ export class BrokerLifecycle {
     this.#heartbeatTimer?.cancel();
     this.#retryTimer?.cancel();
     this.#dropSession("moved");
+    this.#abandon(null);
     this.#mayShutDown?.();
   }
 
@@ -248,13 +254,13 @@ export class BrokerLifecycle {
   // ---- The session ----
 
   #openSession(leader: number): void {
-    const { clock, log } = this.#options;
+    const { log } = this.#options;
     const stream = this.#openStream(leader);
     if (stream === null) {
       this.#retryLater();
       return;
     }
-    const session: Session = { leader, stream, lastResponseMs: clock.monotonicMs(), isAccepted: false };
+    const session: Session = { leader, stream, silentIntervals: 0, isAccepted: false };
     this.#session = session;
     stream.start({
       onMessage: (response) => {
@@ -280,13 +286,14 @@ export class BrokerLifecycle {
 
   #onResponse(session: Session, response: SessionAnswer): void {
     const { clock, log, broker } = this.#options;
-    session.lastResponseMs = clock.monotonicMs();
+    session.silentIntervals = 0;
     if (response.errorCode !== ErrorCode.NONE) {
       this.#refused(session, errorName(response.errorCode));
       return;
     }
     this.#backoff.reset();
-    this.#lastAcceptedMs = session.lastResponseMs;
+    this.#lastAcceptedMs = clock.monotonicMs();
+    this.#abandon(null);
     const isFencingChanged = response.fenced !== this.#isFenced;
     const isChange = !session.isAccepted || isFencingChanged;
     if (isFencingChanged) {
@@ -316,10 +323,15 @@ export class BrokerLifecycle {
     const session = this.#session;
     if (session === null) return;
     this.#session = null;
-    session.stream.close();
+    this.#abandon(session.stream);
     if (this.#isStopped) return;
     this.#reportLoss(session, reason);
     this.#options.onChange();
+  }
+
+  #abandon(stream: Session["stream"] | null): void {
+    this.#abandoned?.close();
+    this.#abandoned = stream;
   }
 
   #sessionLost(session: Session, reason: "closed" | "refused"): void {
@@ -338,6 +350,7 @@ export class BrokerLifecycle {
     this.#heartbeatTimer = clock.after(heartbeatIntervalMs, () => {
       if (this.#isStopped) return;
       this.#scheduleHeartbeat();
+      if (this.#session !== null) this.#session.silentIntervals++;
       // A network that drops everything does not close the connection.
       if (this.#session !== null && this.#isSilent(this.#session)) this.#dropSession("silent");
       this.#advance();
