@@ -250,9 +250,8 @@ export class ReplicaSet implements PartitionOwner {
   }
 
   #applyDelta(image: MetadataImage, delta: MetadataDelta): void {
-    for (const topicId of delta.removedTopics.keys())
-      for (const replicas of [this.#partitions, this.#uncreated])
-        for (const { id } of [...replicas.topic(topicId).values()]) this.#delete(id);
+    for (const [topicId, { partitions }] of delta.removedTopics)
+      for (const { partition } of partitions) this.#delete(topicId, partition);
     const reconfigured = this.#applyConfigs(image, delta);
     for (const [topicId, partitions] of delta.partitions) {
       const topic = image.topics.get(topicId);
@@ -303,8 +302,7 @@ export class ReplicaSet implements PartitionOwner {
   #applyPartition(topic: TopicImage, image: PartitionImage): void {
     const known = this.#partitions.get(topic.topicId, image.partition);
     if (!this.#isReplica(image)) {
-      const held = known ?? this.#uncreated.get(topic.topicId, image.partition);
-      if (held !== undefined) this.#delete(held.id);
+      this.#delete(topic.topicId, image.partition);
       return;
     }
     // Before this process is registered, the image may be old and assign replicas that have moved since.
@@ -366,8 +364,10 @@ export class ReplicaSet implements PartitionOwner {
     }
   }
 
-  #delete(id: TopicIdPartition): void {
-    const partition = this.#partitions.get(id.topicId, id.partition);
+  #delete(topicId: Uuid, index: number): void {
+    const partition = this.#partitions.get(topicId, index);
+    const id = (partition ?? this.#uncreated.get(topicId, index))?.id;
+    if (id === undefined) return;
     if (partition !== undefined) this.#remove(partition);
     this.#uncreated.delete(id.topicId, id.partition);
     if (this.#partitions.topic(id.topicId).size === 0) this.context.metrics.forgetTopic(id.topicName);

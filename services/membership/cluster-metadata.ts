@@ -1,7 +1,7 @@
 // shell: the committed metadata on this node: follows the metadata log, as a controller or as a reader, holds
 // the latest image, and applies each new one to the replicas before anything else sees it.
 //
-//   Raft log --> controller or reader --> image --(250 partitions a step)--> replicas --> published
+//   Raft log --> controller or reader --> image --(in steps)--> replicas --> published
 //
 // A request may create thousands of partitions, the loss of a broker moves as many leaders, and a broker that
 // registers opens all its logs. Applying such changes in steps lets this thread respond to heartbeats in
@@ -12,7 +12,12 @@ import type { Uuid } from "../../base/uuid.ts";
 import { Controller } from "../../cluster/controller/controller.ts";
 import type { BootstrapUser } from "../../cluster/controller/users.ts";
 import type { JournalEntry, JournalEvents } from "../../cluster/machine/state-machine.ts";
-import { emptyImage, type MetadataDelta, type MetadataImage } from "../../cluster/metadata/image.ts";
+import {
+  emptyImage,
+  type MetadataDelta,
+  type MetadataImage,
+  type TopicImage,
+} from "../../cluster/metadata/image.ts";
 import {
   knownVersions,
   metadataVersionOf,
@@ -273,7 +278,10 @@ function newController(
   });
 }
 
-const partitionsPerStep = 250;
+const partitionsPerPart = 50;
+/** A step ends after this many parts, or this much time. */
+const partsPerStep = 5;
+const stepMs = 20;
 /**
  * When more images than this are queued, the next ones are applied in one step, which slows their source
  * down.
@@ -308,8 +316,13 @@ export class ImageSteps {
   }
 
   #step(): void {
-    this.#applyNext();
-    if (this.#waiting.length > 0) this.#options.clock.endOfTurn(() => this.#step());
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + stepMs;
+    for (let left = partsPerStep; left > 0; left--) {
+      this.#applyNext();
+      if (this.#waiting.length === 0 || clock.monotonicMs() >= endMs) break;
+    }
+    if (this.#waiting.length > 0) clock.endOfTurn(() => this.#step());
   }
 
   #applyNext(): void {
@@ -324,20 +337,33 @@ export class ImageSteps {
   }
 }
 
-/** At least one part. Everything except partitions is in the first. */
+/**
+ * At least one part. Brokers and settings are in the first. Removed partitions come before changed ones,
+ * because a new topic may have the name of a removed one.
+ */
 function partsOf(delta: MetadataDelta): MetadataDelta[] {
-  const parts: Map<Uuid, Set<number>>[] = [new Map()];
-  let room = partitionsPerStep;
-  for (const [topicId, indexes] of delta.partitions) {
-    parts.at(-1)!.set(topicId, new Set());
-    for (const index of indexes) {
-      if (room-- === 0) {
-        parts.push(new Map([[topicId, new Set()]]));
-        room = partitionsPerStep - 1;
-      }
-      parts.at(-1)!.get(topicId)!.add(index);
+  const newPart = () => ({
+    removedTopics: new Map<Uuid, TopicImage>(),
+    partitions: new Map<Uuid, Set<number>>(),
+  });
+  const parts = [newPart()];
+  let room = partitionsPerPart;
+  /** Each slice fits into what is then the last part. */
+  function* slicesOf<T>(items: readonly T[]): Generator<T[]> {
+    for (let at = 0; at < items.length; ) {
+      if (room === 0) parts.push(newPart());
+      room ||= partitionsPerPart;
+      const slice = items.slice(at, at + room);
+      at += slice.length;
+      room -= slice.length;
+      yield slice;
     }
   }
-  const nothing = { brokers: new Set<number>(), removedTopics: new Map(), configs: new Set<string>() };
-  return parts.map((partitions, index) => ({ ...(index === 0 ? delta : nothing), partitions }));
+  for (const [topicId, topic] of delta.removedTopics)
+    for (const partitions of slicesOf(topic.partitions))
+      parts.at(-1)!.removedTopics.set(topicId, { ...topic, partitions });
+  for (const [topicId, indexes] of delta.partitions)
+    for (const slice of slicesOf([...indexes])) parts.at(-1)!.partitions.set(topicId, new Set(slice));
+  const nothing = { brokers: new Set<number>(), configs: new Set<string>() };
+  return parts.map((part, index) => ({ ...(index === 0 ? delta : nothing), ...part }));
 }
