@@ -21,6 +21,7 @@ import type {
   SessionAnswer,
   SessionBeat,
 } from "../../proto/peer/peer-api.ts";
+import { Pace } from "../machine/pace.ts";
 import { ProposalQueue } from "../machine/proposal-queue.ts";
 import { MachineRuntime } from "../machine/runtime.ts";
 import type { Journal, JournalEvents, MachineSnapshot } from "../machine/state-machine.ts";
@@ -102,6 +103,7 @@ export class Controller {
   readonly #tickMs: number;
   /** The last image whose events were reported. */
   #reported: MetadataImage = metadataMachine.initial;
+  #pace: Pace;
   #epoch = -1;
   #rebalancedMs = 0;
   #isReplacing = false;
@@ -111,6 +113,7 @@ export class Controller {
     const { env, sessionTimeoutMs, heartbeatIntervalMs, disconnectGraceMs, snapshots } = options;
     const shortestMs = Math.min(disconnectGraceMs, sessionTimeoutMs);
     this.#tickMs = Math.max(tickMsMin, Math.min(tickMsMax, Math.floor(shortestMs / ticksPerGrace)));
+    this.#pace = new Pace(this.#tickMs);
     // A heartbeat arrives partway through a tick, so each duration gets one extra tick.
     const ticksFor = (ms: number): number => Math.ceil(ms / this.#tickMs) + 1;
     this.#sessions = new BrokerSessions({
@@ -287,6 +290,7 @@ export class Controller {
     this.#sessions.reset(this.image, isCutOff);
     this.#troubles.reset();
     this.#dead.reset();
+    this.#pace = new Pace(this.#tickMs);
     this.#metrics.active.set(1);
     onEvent({ kind: "controller-active", detail: { epoch } });
     env.log.info({ epoch }, "this node is the active controller");
@@ -322,8 +326,8 @@ export class Controller {
   }
 
   #tick(): void {
-    const { onEvent, mayBeUnreachable } = this.#options;
-    if (mayBeUnreachable()) return;
+    const { env, onEvent, mayBeUnreachable } = this.#options;
+    if (!this.#pace.tick(env.clock.monotonicMs()) || mayBeUnreachable()) return;
     const missed = this.#sessions.tick();
     this.#troubles.tick(this.image);
     const image = this.#runtime.speculative;

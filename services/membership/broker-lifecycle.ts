@@ -12,6 +12,7 @@ import type { Random } from "../../base/ports/random.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import type { Trouble } from "../../cluster/controller/handovers.ts";
+import { Pace } from "../../cluster/machine/pace.ts";
 import { ErrorCode, type ErrorName, errorName } from "../../proto/errors.ts";
 import type {
   LogEnd,
@@ -65,7 +66,7 @@ export interface LifecycleOptions {
 interface Session {
   readonly leader: number;
   readonly stream: PeerStream<SessionBeat, SessionAnswer>;
-  /** Heartbeat intervals since the last response. A stall of this process counts as one. */
+  /** Heartbeat intervals since the last response. */
   silentIntervals: number;
   isAccepted: boolean;
 }
@@ -83,6 +84,7 @@ const finalErrors: ReadonlySet<ErrorName> = new Set([
 export class BrokerLifecycle {
   readonly #options: LifecycleOptions;
   readonly #backoff: Backoff;
+  readonly #pace: Pace;
   #registration: RegisterBrokerRequest | null = null;
   #isFenced = true;
   #isRegistered = false;
@@ -105,6 +107,7 @@ export class BrokerLifecycle {
 
   constructor(options: LifecycleOptions) {
     this.#options = options;
+    this.#pace = new Pace(options.heartbeatIntervalMs);
     this.#backoff = new Backoff({ baseMs: retryMinMs, maxMs: retryMaxMs }, options.random);
   }
 
@@ -350,7 +353,7 @@ export class BrokerLifecycle {
     this.#heartbeatTimer = clock.after(heartbeatIntervalMs, () => {
       if (this.#isStopped) return;
       this.#scheduleHeartbeat();
-      if (this.#session !== null) this.#session.silentIntervals++;
+      if (this.#pace.tick(clock.monotonicMs()) && this.#session !== null) this.#session.silentIntervals++;
       // A network that drops everything does not close the connection.
       if (this.#session !== null && this.#isSilent(this.#session)) this.#dropSession("silent");
       this.#advance();

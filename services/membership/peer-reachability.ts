@@ -5,6 +5,7 @@
 // unfenced and when its stream falls silent, and from then on until it responds, whether it leads or not.
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
+import { Pace } from "../../cluster/machine/pace.ts";
 import type { BrokerImage, MetadataImage } from "../../cluster/metadata/image.ts";
 import { pullHeartbeatMs } from "../../cluster/replication/pull-pacing.ts";
 import type {
@@ -60,10 +61,13 @@ function textOf({ nodeId, host, port }: PeerAddress): string {
 export class PeerReachability {
   readonly #options: PeerReachabilityOptions;
   readonly #peers = new Map<number, Peer>();
+  readonly #pace = new Pace(tickMs);
+  readonly #realClock: Clock;
   #timer: Timer;
 
   constructor(options: PeerReachabilityOptions) {
-    this.#options = options;
+    this.#options = { ...options, clock: this.#pace.over(options.clock) };
+    this.#realClock = options.clock;
     this.#timer = options.clock.after(tickMs, () => this.#tick());
   }
 
@@ -111,6 +115,7 @@ export class PeerReachability {
 
   #tick(): void {
     const { clock, nodeId, image } = this.#options;
+    this.#pace.tick(this.#realClock.monotonicMs());
     this.#timer = clock.after(tickMs, () => this.#tick());
     const nowMs = clock.monotonicMs();
     const brokers = image()?.brokers ?? new Map<number, BrokerImage>();

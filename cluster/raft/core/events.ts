@@ -87,6 +87,8 @@ export interface RaftCoreOptions {
 export type RaftEvent =
   /** Several ticks that are due at once count as one. */
   | { kind: "tick" }
+  /** Time that counts towards no timeout. The others do count it, so heartbeats still become due. */
+  | { kind: "ticksSkipped"; ticks: number }
   | { kind: "message"; message: RaftMessage }
   /** Record batches to append while this node leads in `term`. */
   | { kind: "propose"; term: number; batches: Uint8Array }

@@ -25,7 +25,6 @@ const observerSilenceTimeouts = 5;
 
 export function tickLeader(state: RaftState): void {
   state.electionElapsed += 1;
-  state.heartbeatElapsed += 1;
   tickTransfer(state);
   if (state.electionElapsed >= state.ticks.election) {
     state.electionElapsed = 0;
@@ -39,6 +38,11 @@ export function tickLeader(state: RaftState): void {
   tickVoters(state);
   if (state.role !== "leader") return;
   for (const progress of state.progress.values()) tickSnapshot(state, progress);
+  tickHeartbeats(state, 1);
+}
+
+export function tickHeartbeats(state: RaftState, ticks: number): void {
+  state.heartbeatElapsed += ticks;
   if (state.heartbeatElapsed < state.ticks.heartbeat) return;
   state.heartbeatElapsed = 0;
   for (const progress of state.progress.values()) heartbeat(state, progress);

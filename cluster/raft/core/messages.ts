@@ -43,6 +43,7 @@ export function makeMessage(
     payload: noBytes,
     commitEnd: 0,
     round: 0,
+    slowdown: 0,
     granted: false,
     durableEnd: 0,
     snapshotEnd: 0,

@@ -42,6 +42,7 @@ import {
   onSnapshotUnavailable,
   onUnreachable,
   sendEntries,
+  tickHeartbeats,
   tickLeader,
 } from "./leader.ts";
 import { dropOldHint, noteSeeker, onVoters, sendVoters, tickSeekers } from "./leader-discovery.ts";
@@ -87,6 +88,9 @@ export class RaftCore {
   private take(event: RaftEvent): void {
     const { state } = this;
     switch (event.kind) {
+      case "ticksSkipped":
+        if (state.role === "leader") tickHeartbeats(state, event.ticks);
+        break;
       case "tick":
         this.tick();
         break;

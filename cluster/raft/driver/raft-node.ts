@@ -16,6 +16,7 @@ import type { Env } from "../../../base/ports/env.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { PeerAddress, PeerStream, RaftMessage } from "../../../proto/peer/peer-api.ts";
 import type { ReplicaLog } from "../../log/replica-log.ts";
+import { Pace } from "../../machine/pace.ts";
 import type { AppendResult, Journal } from "../../machine/state-machine.ts";
 import type { RaftEvent, SnapshotMark, Voter, VoterChange } from "../core/events.ts";
 import { isSoughtInVain } from "../core/leader-discovery.ts";
@@ -61,6 +62,9 @@ export class RaftNode {
   private readonly clock: Clock;
   private readonly log: ReplicaLog;
   private readonly timing: RaftTiming;
+  private readonly pace: Pace;
+  private leaderSlowdown = 0;
+  private tickedMs: number | null = null;
   private readonly proposals: Proposals;
   private readonly metrics: RaftMetrics;
   private readonly leaderListeners = new Set<(leaderId: number, term: number) => void>();
@@ -82,6 +86,7 @@ export class RaftNode {
     this.clock = options.env.clock;
     this.log = options.log;
     this.timing = options.timing ?? raftTiming();
+    this.pace = new Pace(this.timing.tickMs);
     this.fitness = new LeaderFitness(ticksOf(this.timing));
     this.transferWaiters = new TransferWaiters(this.clock);
     this.proposals = new Proposals(options.env.codecs);
@@ -139,7 +144,7 @@ export class RaftNode {
       nodeId,
       clusterId,
       peers,
-      clock,
+      clock: this.pace.over(clock),
       log: env.log,
       codecs: env.codecs,
       random: env.random,
@@ -147,6 +152,7 @@ export class RaftNode {
       addressesOf: (id) => this.addressesOf(id),
       isNeeded: (id) => core.state.leaderId < 0 || core.state.voterSet.get(id) !== null,
       hello: (toId) => core.hello(toId),
+      slowdown: () => this.pace.slowdown,
       onMessage: (message) => this.received(message),
       intercept: (message, stream) => twinCheck.respond(message, stream),
       onBroken: (id) => this.post({ kind: "unreachable", id }),
@@ -357,6 +363,8 @@ export class RaftNode {
 
   private received(message: RaftMessage): void {
     if (this.isStopped || this.messages.length >= limits.raftInboxMessagesMax) return;
+    if (message.kind === "append" && message.fromId === this.leaderId())
+      this.leaderSlowdown = message.slowdown;
     this.messages.push(message);
     this.scheduleTurn();
   }
@@ -408,10 +416,20 @@ export class RaftNode {
 
   private ticked(): void {
     if (this.isStopped) return;
+    const nowMs = this.clock.monotonicMs();
+    const due = Math.floor((nowMs - (this.tickedMs ?? nowMs)) / this.timing.tickMs);
+    this.tickedMs = nowMs;
+    // Patience is only for a leader that may be alive.
+    const counts =
+      this.pace.tick(nowMs, this.leaderSlowdown) || this.leaderId() < 0 || this.isGone(this.leaderId());
     this.running!.transport.check();
     this.checkRoom();
-    this.checkFitness();
-    this.post({ kind: "tick" });
+    if (counts) {
+      this.checkFitness();
+      this.post({ kind: "tick" });
+    }
+    const ticks = counts ? due - 1 : due;
+    if (ticks > 0) this.post({ kind: "ticksSkipped", ticks });
     // The next tick is scheduled only now, so that a long suspension of the process counts as one tick.
     this.timer = this.clock.after(this.timing.tickMs, () => this.ticked());
   }
@@ -468,6 +486,7 @@ export class RaftNode {
   // ---- Results of the core ----
 
   private leaderChanged(leaderId: number, term: number): void {
+    this.leaderSlowdown = 0;
     if (leaderId >= 0) {
       this.connect();
       this.running!.twinCheck.stop();

@@ -38,6 +38,7 @@ interface TransportOptions {
   /** False if nobody needs to know that this node cannot be reached. */
   isNeeded(id: number): boolean;
   hello(toId: number): RaftMessage;
+  slowdown(): number;
   onMessage(message: RaftMessage): void;
   /** Sees the first message of an inbound stream before it is checked. True: it has dealt with it. */
   intercept(message: RaftMessage, stream: RaftStream): boolean;
@@ -127,7 +128,9 @@ export class RaftTransport {
     return this.links.get(id)?.isGone ?? false;
   }
 
-  send(message: RaftMessage): void {
+  send(plain: RaftMessage): void {
+    const slowdown = Math.round(this.options.slowdown());
+    const message = plain.kind === "append" && slowdown > 1 ? { ...plain, slowdown } : plain;
     const link = this.links.get(message.toId);
     const inbound = this.inbound.get(message.toId);
     if (link?.isOpen && (link.isWorking || !inbound?.echoes)) link.send(message);

@@ -640,6 +640,8 @@ export interface RaftMessage {
   /** snapshot: it replaces the log up to this end and epoch. */
   snapshotEnd: number;
   snapshotEpoch: number;
+  /** append: by which factor the leader stretches its own timeouts, because it keeps stalling. Its followers do the same. 0 if it does not, and from older releases. */
+  slowdown: number;
   /** snapshot: position of the payload in it, in bytes. */
   piecePosition: number;
   lastPiece: boolean;
@@ -671,6 +673,7 @@ export const raftMessageTable: MessageTable<RaftMessage> = {
     { id: 13, name: "durableEnd", type: "sint64" },
     { id: 14, name: "snapshotEnd", type: "sint64" },
     { id: 15, name: "snapshotEpoch", type: "sint64" },
+    { id: 22, name: "slowdown", type: "uint32" },
     { id: 16, name: "piecePosition", type: "sint64" },
     { id: 17, name: "lastPiece", type: "bool" },
     { id: 18, name: "transfer", type: "bool" },
