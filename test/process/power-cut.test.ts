@@ -1,8 +1,13 @@
 // test: all brokers lose power at once, and with it everything that was not synced. No acknowledged record
 // may be lost. As a check of the test itself, records must be lost on disks that ignore fsync.
+
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import { realCodecs } from "../../base/real/codecs.ts";
 import { SteadyLoad } from "../../cli/failover/steady-load.ts";
+import { readBatches } from "../../proto/batch/read.ts";
 import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 const topic = "orders";
@@ -24,6 +29,15 @@ async function cutPower(cluster: RunningCluster["cluster"]): Promise<void> {
   await Promise.all([1, 2, 3].map((id) => cluster.kill(id)));
   for (const id of [1, 2, 3]) cluster.startBroker(id);
   await cluster.ready({ timeoutMs: 60_000 });
+}
+
+/** Identifies each record of the topic in a broker's segment files, including those that it has set aside. */
+function storedNumbers(path: string): string[] {
+  return globSync(`**/${topic}-*/*.log`, { cwd: path }).flatMap((file) =>
+    [...readBatches(readFileSync(join(path, file)), realCodecs)]
+      .flatMap(({ records }) => records)
+      .map(({ headers }) => String(headers.find(({ key }) => key === "number")!.value)),
+  );
 }
 
 describe("power cuts of all brokers at once", () => {
@@ -69,17 +83,12 @@ describe("power cuts of all brokers at once", () => {
       environment: { NODE_OPTIONS: `--import=${layer}`, OTTLA_TEST_IGNORE_SYNC: `/${topic}-,/sync-journal.` },
     });
     const load = await begin(running);
-    // A log that ends before its recovery point is not served at all, which counts as lost too.
-    const afterwards = async (): Promise<string> => {
-      await cut(running, load, 1);
-      const { missing } = await load.verdict();
-      return missing.length > 0 ? "lost" : "nothing lost";
-    };
-    const outcome = await Promise.race([
-      afterwards().catch(() => "lost"),
-      new Promise((resolve) => setTimeout(() => resolve("lost"), 40_000)),
-    ]);
-    load.abandon();
-    expect(outcome).toBe("lost");
+    const { cluster } = running;
+    await load.progress(500);
+    await load.stop();
+    await cutPower(cluster);
+    // A log that ends before its recovery point is not served at all, so a consumer would only time out.
+    const stored = [1, 2, 3].flatMap((id) => storedNumbers(cluster.folder.dataPath(id)));
+    expect(new Set(stored).size).toBeLessThan(load.acknowledged.size);
   });
 });
