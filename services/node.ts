@@ -295,6 +295,7 @@ export class RunningNode {
       const shutDown = this.brokerServer.shutDown({ timeoutMs: shutdownTimeoutMs });
       await Promise.race([shutDown, this.#controllerLost()]);
     }
+    this.#metadata.controller?.beginHandover();
     await this.raft.transferLeadership(transferTimeoutMs);
   }
 

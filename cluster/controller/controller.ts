@@ -107,6 +107,7 @@ export class Controller {
   #epoch = -1;
   #rebalancedMs = 0;
   #isReplacing = false;
+  #isHandingOver = false;
 
   constructor(options: ControllerOptions) {
     this.#options = options;
@@ -172,6 +173,14 @@ export class Controller {
 
   snapshot(): MachineSnapshot {
     return this.#runtime.snapshot();
+  }
+
+  /**
+   * This node hands over and stops, so it leaves silent brokers to its successor. They may already be taking
+   * part in the election, during which they send no heartbeats.
+   */
+  beginHandover(): void {
+    this.#isHandingOver = true;
   }
 
   close(): void {
@@ -379,7 +388,7 @@ export class Controller {
 
   #fenceExpired(): void {
     const image = this.#runtime.speculative;
-    if (image === null || this.#options.mayBeUnreachable()) return;
+    if (image === null || this.#isHandingOver || this.#options.mayBeUnreachable()) return;
     if (this.#sessions.expired(image).length > 0)
       void this.#proposeOwn("fencing", (now) => this.#decideFencing(now));
   }
