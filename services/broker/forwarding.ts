@@ -38,6 +38,8 @@ export async function forwardToController<Req, Res>(
     request: Input<Req>;
     context: Pick<RequestContext, "apiVersion" | "clientId" | "turns"> & { readonly principal?: string };
     timeoutMs: number;
+    /** Awaited if the request was repeated. The changes of all its attempts are below `metadataEnd`. */
+    onResent?(metadataEnd: number): Promise<void>;
   },
 ): Promise<Res> {
   const { apiVersion, clientId, principal, turns } = call.context;
@@ -45,14 +47,18 @@ export async function forwardToController<Req, Res>(
   const request = encodeMessage(api.request, apiVersion, call.request);
   // If this node is the controller, the decision would otherwise share a turn with the encoding and decoding.
   if (turns?.isOver) await nextTurn(turns);
-  const body = await deps.controller.forward({
+  const forwarded = {
     apiKey: api.key,
     apiVersion,
     clientId,
     ...(isCounted ? { principal } : {}),
     body: request,
     timeoutMs: call.timeoutMs,
+  };
+  const { body, metadataEnd, wasResent } = await deps.controller.forwardChange(forwarded, {
+    cancelled: false,
   });
+  if (wasResent) await call.onResent?.(metadataEnd);
   if (turns?.isOver) await nextTurn(turns);
   return decodeMessage(api.response, apiVersion, body);
 }

@@ -71,7 +71,12 @@ export async function handleCreatePartitions(
   const until = deadline(deps, request.timeoutMs);
   const before = deps.metadata.image;
   const timeoutMs = until.leftMs();
-  const response = await forwardToController(deps, apis.CreatePartitions, { request, context, timeoutMs });
+  const response = await forwardToController(deps, apis.CreatePartitions, {
+    request,
+    context,
+    timeoutMs,
+    onResent: (metadataEnd) => waitForImage(deps, ({ end }) => end >= metadataEnd, until.leftMs()),
+  });
   if (request.validateOnly) return response;
   const counts = new Map(request.topics.map(({ name, count }) => [name, count]));
   const size = (image: MetadataImage, name: string): number => findTopic(image, name)?.partitions.length ?? 0;
