@@ -206,6 +206,32 @@ describe("the bootstrap user", () => {
 });
 
 describe("the active controller", () => {
+  it("unfences a broker that returns during a large fencing only once it has applied that", async () => {
+    const { journal, first, start, clock, refusing } = setUp();
+    journal.elect(0);
+    const { session, epoch } = await start(first, 1);
+    await createTopic(first, { name: "t", numPartitions: 2_000, replicationFactor: 1 });
+    const turns: (() => void)[] = [];
+    clock.endOfTurn = (run) => void turns.push(run);
+    const isFencedAfterTurns = async (): Promise<boolean> => {
+      while (turns.length > 0) turns.shift()!();
+      await settle();
+      return first.image.brokers.get(1)!.fenced;
+    };
+    refusing.add(1);
+    session.close();
+    await settle();
+    expect(turns).toHaveLength(1);
+    const metadataEnd = first.image.end;
+    const next = new Session(first, 1);
+    for (let count = 0; count < 2; count++) {
+      next.heartbeat(epoch, { metadataEnd });
+      expect(await isFencedAfterTurns()).toBe(true);
+    }
+    next.heartbeat(epoch);
+    expect(await isFencedAfterTurns()).toBe(false);
+  });
+
   it("registers and unfences a broker, and answers again when the broker is unfenced", async () => {
     const { journal, first, start } = setUp();
     journal.elect(0);

@@ -21,7 +21,7 @@ const topic = (name: string, change: Partial<Topic> = {}): Topic => ({
 });
 
 function create(harness: DecisionHarness, topics: Topic[], validateOnly = false) {
-  const topicIds = topics.map((_, index) => uuid(300 + index));
+  const topicIds = topics.map((_, index) => uuid(300 + harness.image.topics.size + index));
   const request = { topics, timeoutMs: 0, validateOnly };
   const context = { settings: harness.settings, topicIds, seed: 7 };
   return harness.commit(decideCreateTopics(harness.image, request, context)).topics;

@@ -35,6 +35,7 @@ function fixture(options: Partial<LifecycleOptions> = {}) {
       fenced: false,
       shouldShutdown: false,
     }),
+    closed: 0,
     streams: [] as PeerStream<SessionAnswer, SessionBeat>[],
   };
   const session = (stream: PeerStream<SessionAnswer, SessionBeat>): void => {
@@ -45,7 +46,7 @@ function fixture(options: Partial<LifecycleOptions> = {}) {
         const answer = controller.answer(beat);
         if (answer !== null) stream.send(answer);
       },
-      onClose: () => {},
+      onClose: () => void controller.closed++,
     });
   };
   const register = (): Promise<RegisterBrokerResponse> => {
@@ -200,6 +201,18 @@ describe("a broker's registration and session", () => {
     await until(() => controller.streams.length === 3, 1000);
     controller.answer = good;
     await until(() => hasSession());
+  });
+
+  it("closes a stream that it has given up only once the next one works", async () => {
+    const { lifecycle, hasSession, controller, now, until, world } = fixture();
+    lifecycle.start(registration);
+    await until(() => hasSession());
+    now.leader = -1;
+    lifecycle.controllerChanged();
+    await world.runFor(500);
+    expect(controller.closed).toBe(0);
+    now.leader = 2;
+    await until(() => hasSession() && controller.closed === 1);
   });
 
   it("records when its session begins and why it ends", async () => {

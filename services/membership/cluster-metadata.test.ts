@@ -1,8 +1,8 @@
 // test: large changes of the metadata are applied in steps and in order, and published once they are
 // complete.
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { virtualEnv } from "../../base/virtual/world.ts";
-import { emptyImage, type MetadataDelta } from "../../cluster/metadata/image.ts";
+import { emptyImage, type MetadataDelta, type PartitionImage } from "../../cluster/metadata/image.ts";
 import { ImageSteps } from "./cluster-metadata.ts";
 
 /** A change of topics with 100 partitions each. */
@@ -24,24 +24,30 @@ function fixture(topicsToApply?: number) {
   const steps = new ImageSteps({
     clock: env.clock,
     deltaToApply: (_, delta) => (topicsToApply === undefined ? delta : deltaOf(topicsToApply)),
-    apply: ({ end }, { partitions, brokers }) => {
+    apply: ({ end }, { partitions, brokers, removedTopics }) => {
       const found = [...partitions].flatMap(([id, indexes]) => [...indexes].map((index) => `${id}-${index}`));
       applied.set(end, [...(applied.get(end) ?? []), ...found]);
-      events.push(`${end}: ${found.length} partitions, ${brokers.size} brokers`);
+      for (const topic of removedTopics.values()) events.push(`${topic.partitions.length} removed`);
+      if (removedTopics.size === 0)
+        events.push(`${end}: ${found.length} partitions, ${brokers.size} brokers`);
     },
     applied: ({ end }, { partitions }) => void events.push(`${end} whole, ${partitions.size} topics`),
   });
   const add = (end: number, topics: number, brokers: number[] = []): void =>
     steps.add({ ...emptyImage, end }, deltaOf(topics, brokers));
-  return { world, events, applied, add };
+  return { world, env, steps, events, applied, add };
 }
+
+const parts = (end: number, count: number): string[] =>
+  new Array(count).fill(`${end}: 50 partitions, 0 brokers`);
 
 it("applies a small change at once", () => {
   const { events, add } = fixture();
   add(1, 1, [7]);
   add(2, 0);
   expect(events).toEqual([
-    "1: 100 partitions, 1 brokers",
+    "1: 50 partitions, 1 brokers",
+    ...parts(1, 1),
     "1 whole, 1 topics",
     "2: 0 partitions, 0 brokers",
     "2 whole, 0 topics",
@@ -52,14 +58,13 @@ it("applies a large change in steps, and later changes after it", async () => {
   const { world, events, applied, add } = fixture();
   add(1, 6, [7]);
   add(2, 1);
-  expect(events).toEqual(["1: 250 partitions, 1 brokers"]);
+  expect(events).toEqual(["1: 50 partitions, 1 brokers", ...parts(1, 4)]);
   await world.runFor(10);
   expect(events).toEqual([
-    "1: 250 partitions, 1 brokers",
-    "1: 250 partitions, 0 brokers",
-    "1: 100 partitions, 0 brokers",
+    "1: 50 partitions, 1 brokers",
+    ...parts(1, 11),
     "1 whole, 6 topics",
-    "2: 100 partitions, 0 brokers",
+    ...parts(2, 2),
     "2 whole, 1 topics",
   ]);
   expect(new Set(applied.get(1)).size).toBe(600);
@@ -68,9 +73,26 @@ it("applies a large change in steps, and later changes after it", async () => {
 it("applies a small change in steps when the broker has to apply more than that", async () => {
   const { world, events, add } = fixture(4);
   add(1, 1);
-  expect(events).toEqual(["1: 250 partitions, 0 brokers"]);
+  expect(events).toEqual(parts(1, 5));
   await world.runFor(10);
-  expect(events.slice(1)).toEqual(["1: 150 partitions, 0 brokers", "1 whole, 1 topics"]);
+  expect(events.slice(5)).toEqual([...parts(1, 3), "1 whole, 1 topics"]);
+});
+
+it("ends a step early on a slow machine", () => {
+  const { env, events, add } = fixture();
+  vi.spyOn(env.clock, "monotonicMs").mockImplementation(() => 15 * events.length);
+  add(1, 6);
+  expect(events).toEqual(parts(1, 2));
+});
+
+it("removes a large topic in steps, before it adds partitions", async () => {
+  const { world, steps, events } = fixture();
+  const partitions = Array.from({ length: 400 }, (_, partition) => ({ partition }) as PartitionImage);
+  const removedTopics = new Map([["old", { topicId: "old", name: "t", partitions }]]);
+  steps.add(emptyImage, { ...deltaOf(1), removedTopics });
+  expect(events).toHaveLength(5);
+  await world.runFor(10);
+  expect(events).toEqual([...new Array(8).fill("50 removed"), ...parts(0, 2), "0 whole, 1 topics"]);
 });
 
 it("lets at most a hundred images wait", () => {
