@@ -41,6 +41,9 @@ import { strayFate } from "./stray-logs.ts";
 
 type ReplicationEnv = Pick<Env, "clock" | "random" | "codecs" | "log" | "metrics">;
 
+/** The gauges visit every replica, so a broker with more than this updates them less often than each tick. */
+const gaugedPerTick = 1_000;
+
 export class ReplicaSet implements PartitionOwner {
   readonly context: ReplicaContext;
   readonly #env: ReplicationEnv;
@@ -61,8 +64,9 @@ export class ReplicaSet implements PartitionOwner {
   #brokerEpoch = -1;
   #timer: Timer | null = null;
   #hasCheckedLogs = false;
-  /** If true, the next tick updates the gauges. */
+  /** If true, the gauges of the roles are out of date. */
   #haveRolesChanged = true;
+  #ticksSinceGauges = 0;
   #isStopped = false;
 
   constructor(env: ReplicationEnv, options: ReplicaSetOptions) {
@@ -460,8 +464,11 @@ export class ReplicaSet implements PartitionOwner {
     this.#streams.tick(nowMs);
     this.#highWatermarks.tick(nowMs);
     this.#createMissing();
-    if (this.#haveRolesChanged) this.#updateGauges();
-    this.context.metrics.lagMax.set(this.#streams.lagMax());
+    if (++this.#ticksSinceGauges * gaugedPerTick >= this.#partitions.size) {
+      this.#ticksSinceGauges = 0;
+      if (this.#haveRolesChanged) this.#updateGauges();
+      this.context.metrics.lagMax.set(this.#streams.lagMax());
+    }
     this.#timer = this.#env.clock.after(this.#tickMs, () => this.#tick());
   }
 
