@@ -465,7 +465,7 @@ export class Controller {
   #disconnected(id: number, epoch: number): void {
     const broker = this.#runtime.speculative?.brokers.get(id);
     if (broker?.epoch !== epoch) return;
-    this.#sessions.disconnect(id, epoch);
+    this.#sessions.disconnect(id, epoch, { keepsTimeout: this.#pace.isStarved });
     if (broker.fenced) return;
     const { onEvent, refusesConnections } = this.#options;
     onEvent({ kind: "session-connection-lost", detail: { broker: id } });

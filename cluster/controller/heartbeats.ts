@@ -179,11 +179,11 @@ export class BrokerSessions {
     if (session !== undefined) session.start = end;
   }
 
-  /** The broker's connection closed: without another heartbeat, only the grace period is left. */
-  disconnect(id: number, epoch: number): void {
+  /** The broker's connection closed: only the grace period is left, unless `keepsTimeout`. */
+  disconnect(id: number, epoch: number, { keepsTimeout = false }: { keepsTimeout?: boolean } = {}): void {
     const session = this.#sessionOf(id, epoch);
     if (session === undefined) return;
-    session.ticksLeft = Math.min(session.ticksLeft, this.#graceTicks);
+    if (!keepsTimeout) session.ticksLeft = Math.min(session.ticksLeft, this.#graceTicks);
     session.isDisconnected = true;
   }
 

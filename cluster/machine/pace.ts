@@ -31,6 +31,11 @@ export class Pace {
     return Math.min(slowdownMax, Math.max(1, this.#peerSlowdown, this.#stalledMs / stallMs));
   }
 
+  /** Keep-alive pings then time out, so a closed connection no longer suggests a crash. */
+  get isStarved(): boolean {
+    return this.slowdown >= 2;
+  }
+
   /** True if this tick counts towards timeouts. `peerSlowdown`: as last reported by the node to judge. */
   tick(realMs: number, peerSlowdown = 0): boolean {
     const elapsedMs = realMs - (this.#tickedMs ?? realMs);
@@ -38,7 +43,7 @@ export class Pace {
     this.#behindMs = realMs - this.timeAt(realMs);
     this.#tickedMs = realMs;
     this.#peerSlowdown = peerSlowdown;
-    this.#stalledMs *= memoryMs / (memoryMs + elapsedMs);
+    this.#stalledMs *= memoryMs / (memoryMs + Math.min(elapsedMs, this.#tickMs + stallMs));
     if (lateMs > lateMsMax) this.#stalledMs += Math.min(lateMs, stallMs);
     this.#credit += 1 / this.slowdown;
     if (this.#credit < 1) return false;

@@ -152,10 +152,12 @@ export class PeerReachability {
     }
     const nowMs = clock.monotonicMs();
     peer.probe = null;
-    peer.failures += 1;
+    const wasReachable = peer.failures < failuresMin;
+    // A probe times out in real time.
+    peer.failures += 1 / this.#pace.slowdown;
     if (peer.failures < failuresMin) return;
     peer.probeAtMs = nowMs + reprobeMs;
-    if (peer.failures === failuresMin) onChange();
+    if (wasReachable) onChange();
     if (nowMs < peer.warnAtMs || !this.#options.hasController()) return;
     peer.warnAtMs = nowMs + warnEveryMs;
     log.warn({ broker: id, error }, textOf(peer.address));

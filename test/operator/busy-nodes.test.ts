@@ -68,3 +68,15 @@ it("a stopping controller does not fence the successor, which is slow to store i
   await cluster.world.runFor(1_000);
   expect(events("fenced")).toEqual([]);
 });
+
+it("a starved cluster does not take a closed connection for a crash", async () => {
+  const { cluster, controller, others, events, stall } = await fixture();
+  await stall(cluster.nodes.slice(), 300, 20);
+  for (const stalled of [others[0]!, controller]) {
+    stalled.machine.pause(5_000);
+    for (const { name } of others) cluster.world.fabric.reset(controller.name, name);
+    await cluster.world.runFor(5_500);
+    await stall(cluster.nodes.slice(), 300, 20);
+  }
+  expect(events("candidate", "fenced")).toEqual([]);
+});

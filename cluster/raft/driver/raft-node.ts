@@ -155,8 +155,8 @@ export class RaftNode {
       slowdown: () => this.pace.slowdown,
       onMessage: (message) => this.received(message),
       intercept: (message, stream) => twinCheck.respond(message, stream),
-      onBroken: (id) => this.post({ kind: "unreachable", id }),
-      onRefused: (id) => this.post({ kind: "refused", id }),
+      onBroken: (id) => this.broken(id),
+      onRefused: (id) => this.refused(id),
       onTimelineEvent: (event) => options.onTimelineEvent?.(event),
     });
     const voteWriter = new VoteWriter({
@@ -367,6 +367,15 @@ export class RaftNode {
       this.leaderSlowdown = message.slowdown;
     this.messages.push(message);
     this.scheduleTurn();
+  }
+
+  private broken(id: number): void {
+    if (!this.pace.isStarved || id !== this.leaderId()) this.post({ kind: "unreachable", id });
+  }
+
+  private refused(id: number): void {
+    if (this.pace.isStarved) this.post({ kind: "unreachable", id });
+    this.post({ kind: "refused", id });
   }
 
   private post(event: RaftEvent): void {
