@@ -7,8 +7,22 @@ import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import { dynamicText } from "../config/dynamic-settings.ts";
 import type { BrokerDeps } from "./deps.ts";
-import { createTopicsAndWait, deadline, forwardToController, waitForImage } from "./forwarding.ts";
+import {
+  createTopicsAndWait,
+  type Deadline,
+  deadline,
+  forwardToController,
+  waitForImage,
+} from "./forwarding.ts";
 import { isValidTopicName } from "./lookups.ts";
+
+/**
+ * How long to wait until a committed change is applied. A response at the deadline would come too late, and
+ * the client would repeat a request that has succeeded.
+ */
+function applyMs(until: Deadline): number {
+  return until.leftMs() / 2;
+}
 
 export async function handleCreateTopics(
   deps: BrokerDeps,
@@ -20,7 +34,7 @@ export async function handleCreateTopics(
   const response = await forwardToController(deps, apis.CreateTopics, { request, context, timeoutMs });
   const created = response.topics.filter(({ errorCode }) => errorCode === ErrorCode.NONE);
   const isThere = (image: MetadataImage): boolean => created.every(({ name }) => isLed(image, name));
-  if (!request.validateOnly) await waitForImage(deps, isThere, until.leftMs());
+  if (!request.validateOnly) await waitForImage(deps, isThere, applyMs(until));
   return response;
 }
 
@@ -59,7 +73,7 @@ export async function handleDeleteTopics(
       before.topics.has(topicId) ? topicId : before.topicIdsByName.get(name ?? ""),
     )
     .filter((topicId) => topicId !== undefined);
-  await waitForImage(deps, (image) => ids.every((topicId) => !image.topics.has(topicId)), until.leftMs());
+  await waitForImage(deps, (image) => ids.every((topicId) => !image.topics.has(topicId)), applyMs(until));
   return response;
 }
 
@@ -91,7 +105,7 @@ export async function handleCreatePartitions(
   const grown = response.results.filter(({ errorCode }) => errorCode === ErrorCode.NONE);
   const isThere = (image: MetadataImage): boolean =>
     grown.every(({ name }) => size(image, name) >= (counts.get(name) ?? 0));
-  await waitForImage(deps, isThere, until.leftMs());
+  await waitForImage(deps, isThere, applyMs(until));
   return response;
 }
 

@@ -104,3 +104,9 @@ it("Admin splits what exceeds the limit of one request", async () => {
   const topics = Array.from({ length: 120 }, (_, index) => ({ name: `t${index}`, partitions: 100 }));
   expect(await cluster.run(cluster.admin.createTopics(topics, { validateOnly: true }))).toMatchObject(topics);
 });
+
+it("a broker that is slow to apply a change responds before the client gives up", async () => {
+  const cluster = await VirtualBrokers.start(1);
+  using _ = vi.spyOn(ImageSteps.prototype, "add").mockImplementation(() => {});
+  await cluster.run(cluster.admin.createTopics([{ name: "t" }]));
+});
