@@ -640,8 +640,6 @@ export interface RaftMessage {
   /** snapshot: it replaces the log up to this end and epoch. */
   snapshotEnd: number;
   snapshotEpoch: number;
-  /** append: by which factor the leader stretches its own timeouts, because it keeps stalling. Its followers do the same. 0 if it does not, and from older releases. */
-  slowdown: number;
   /** snapshot: position of the payload in it, in bytes. */
   piecePosition: number;
   lastPiece: boolean;
@@ -653,6 +651,8 @@ export interface RaftMessage {
   echo: boolean;
   /** appendReply: the number of observers that keep asking the sender for the leader, so cannot reach it. */
   seekers: number;
+  /** append: by which factor the leader stretches its own timeouts, because it keeps stalling. Its followers do the same. 0 if it does not, and from older releases. */
+  slowdown: number;
 }
 
 export const raftMessageTable: MessageTable<RaftMessage> = {
@@ -673,13 +673,13 @@ export const raftMessageTable: MessageTable<RaftMessage> = {
     { id: 13, name: "durableEnd", type: "sint64" },
     { id: 14, name: "snapshotEnd", type: "sint64" },
     { id: 15, name: "snapshotEpoch", type: "sint64" },
-    { id: 22, name: "slowdown", type: "uint32" },
     { id: 16, name: "piecePosition", type: "sint64" },
     { id: 17, name: "lastPiece", type: "bool" },
     { id: 18, name: "transfer", type: "bool" },
     { id: 19, name: "versionMax", type: "uint32" },
     { id: 20, name: "echo", type: "bool" },
     { id: 21, name: "seekers", type: "uint32" },
+    { id: 22, name: "slowdown", type: "uint32" },
   ],
 };
 
