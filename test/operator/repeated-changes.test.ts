@@ -108,5 +108,6 @@ it("Admin splits what exceeds the limit of one request", async () => {
 it("a broker that is slow to apply a change responds before the client gives up", async () => {
   const cluster = await VirtualBrokers.start(1);
   using _ = vi.spyOn(ImageSteps.prototype, "add").mockImplementation(() => {});
+  cluster.world.fabric.setDelay("n1", "client", [800, 800]);
   await cluster.run(cluster.admin.createTopics([{ name: "t" }]));
 });
