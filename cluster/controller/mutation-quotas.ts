@@ -41,7 +41,7 @@ class TokenBucket {
 }
 
 /** Requests in older versions are carried out all the same, and their connection is delayed. */
-function knowsQuotaError({ apiKey, apiVersion }: Omit<ForwardRequest, "body">): boolean {
+function knowsQuotaError({ apiKey, apiVersion }: Omit<ForwardRequest, "body" | "requestId">): boolean {
   const newErrors = apiByKey(apiKey)?.newErrors ?? [];
   return newErrors.some(({ error, since }) => error === "THROTTLING_QUOTA_EXCEEDED" && apiVersion >= since);
 }
@@ -55,7 +55,11 @@ export class MutationQuotas {
     this.#burstMs = burstMs;
   }
 
-  forRequest(quotas: Quotas, request: Omit<ForwardRequest, "body">, nowMs: number): MutationQuota {
+  forRequest(
+    quotas: Quotas,
+    request: Omit<ForwardRequest, "body" | "requestId">,
+    nowMs: number,
+  ): MutationQuota {
     const { principal, clientId } = request;
     const applied = principal ? findQuota(quotas, "controller_mutation_rate", { principal, clientId }) : null;
     if (applied === null) return unlimitedMutations;
