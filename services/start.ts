@@ -95,13 +95,14 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   const paths = [...new Set([config.metadataLogDir, ...config.logDirs])];
   const diskSpace = new DiskSpace({ env, paths, reserveBytes });
   const makeRoom = (): void => diskSpace.makeRoomToStart();
-  const sized = withMemoryBudget(config, env, parent?.brokers ?? 1 + (extras?.ids.length ?? 0));
+  const limitBytes = Math.floor(memoryLimitBytes() / (parent?.brokers ?? 1 + (extras?.ids.length ?? 0)));
+  const sized = withMemoryBudget(config, env, limitBytes);
   const node = await startNode(sized, env, grpcPeers(peerTls), cleanerThread, tls, makeRoom).catch(
     (error: unknown) => {
       throw startError(error);
     },
   );
-  limitGarbage(node.memory.bytes / 3, () => node.memory.of.compaction.used);
+  limitGarbage(node.memory, limitBytes);
   diskSpace.start((path) => node.workingDirectory(path));
   node.problems.add(() => diskSpace.problems());
   const opened: { close(options: { drainMs: number }): Promise<void> }[] = [];
@@ -146,9 +147,8 @@ function memoryLimitBytes(): number {
   return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
 }
 
-/** `brokers` share the memory of this node. */
-function withMemoryBudget(config: NodeConfig, { log, metrics }: Env, brokers: number): NodeConfig {
-  const limitBytes = Math.floor(memoryLimitBytes() / brokers);
+/** `limitBytes` is this broker's part of the node's memory. */
+function withMemoryBudget(config: NodeConfig, { log, metrics }: Env, limitBytes: number): NodeConfig {
   const memoryBudgetBytes = config.memoryBudgetBytes ?? defaultBudgetBytes(limitBytes);
   metrics.gauge("ottla_memory_limit_bytes", "This broker's part of its container or machine").set(limitBytes);
   if (memoryBudgetBytes > limitBytes / 2) {

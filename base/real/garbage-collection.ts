@@ -3,6 +3,7 @@
 // for every 32 MB of them: 300 times while a replica copies a gigabyte, which takes two fifths of the
 // leader's time. With these flags the buffers are freed with the young objects that hold them.
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import type { MemoryBudget } from "../memory-budget.ts";
 
 const flags = [
   // Buffers count towards the limit for collecting the whole heap, instead of a low limit of their own.
@@ -21,19 +22,26 @@ export function collectForBuffers(): void {
   for (const flag of flags) setFlagsFromString(flag);
 }
 
+/** What Node takes besides the heap. */
+const runtimeBytes = 100e6;
 const adjustEveryMs = 250;
 /** Below this, a large heap would be collected all the time. */
 const growingPercentMin = 25;
 
 /**
- * Lets about this much garbage gather between full collections. V8 only takes a percentage, which applies to
- * the heaps of all threads. `inThreads` returns what the other threads hold.
+ * Lets garbage of a third of the budget gather between full collections. A large heap takes long to collect,
+ * so it gets more if `limitBytes` has room. V8 only takes a percentage, which also applies to the cleaner's
+ * thread.
  */
-export function limitGarbage(bytes: number, inThreads: () => number): void {
+export function limitGarbage(budget: MemoryBudget, limitBytes: number): void {
   let current = 300;
   setInterval(() => {
     const { used_heap_size: heap, external_memory: external } = getHeapStatistics();
-    const steps = Math.round((100 * bytes) / (heap + external + inThreads()) / growingPercentMin);
+    const room = limitBytes - runtimeBytes - budget.bytes - heap;
+    const bytes = Math.max(budget.bytes / 3, Math.min(1.5 * heap, room / 4));
+    const steps = Math.round(
+      (100 * bytes) / (heap + external + budget.of.compaction.used) / growingPercentMin,
+    );
     const percent = Math.min(300, Math.max(1, steps) * growingPercentMin);
     if (percent !== current) setFlagsFromString(`--heap-growing-percent=${percent}`);
     current = percent;

@@ -337,6 +337,7 @@ export class Controller {
   #tick(): void {
     const { env, onEvent, mayBeUnreachable } = this.#options;
     if (!this.#pace.tick(env.clock.monotonicMs()) || mayBeUnreachable()) return;
+    this.#mutations.sweep(env.clock.monotonicMs());
     const missed = this.#sessions.tick();
     this.#troubles.tick(this.image);
     const image = this.#runtime.speculative;

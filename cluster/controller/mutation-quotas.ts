@@ -55,6 +55,11 @@ export class MutationQuotas {
     this.#burstMs = burstMs;
   }
 
+  /** Forgets the buckets that are full again. */
+  sweep(nowMs: number): void {
+    this.#buckets.sweep(nowMs);
+  }
+
   forRequest(
     quotas: Quotas,
     request: Omit<ForwardRequest, "body" | "requestId">,

@@ -18,8 +18,8 @@ import {
 import type { CleaningExecutor } from "../../cluster/log/cleaning/cleaning-executor.ts";
 import { mapBytesFor } from "../../cluster/log/cleaning/offset-map.ts";
 import type { PartitionLog } from "../../cluster/log/partition-log.ts";
-import type { MetadataImage } from "../../cluster/metadata/image.ts";
-import { isInternalTopic } from "../../cluster/metadata/internal-topics.ts";
+import { findTopic, type MetadataImage } from "../../cluster/metadata/image.ts";
+import { isInternalTopic, offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { dynamicText, isDefault, type TopicConfigs } from "../config/dynamic-settings.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -85,11 +85,20 @@ export function nodeCleaners(deps: {
   const policyOf = (topic: string): CompactionPolicy | null => topicConfigs.compaction(topic);
   const common = { env, executor, memory, policyOf, metrics: new CleanerMetrics(env.metrics) };
   return [
-    new Cleaner({ ...common, settings, logs: () => logs.opened((topic) => !isInternalTopic(topic)) }),
+    new Cleaner({
+      ...common,
+      settings,
+      logs: () => logs.opened().filter(({ topicName }) => !isInternalTopic(topicName)),
+    }),
     new Cleaner({
       ...common,
       isInternal: true,
-      logs: () => logs.opened(isInternalTopic),
+      logs: () =>
+        logs.opened(
+          [offsetsTopic, transactionsTopic].flatMap(
+            (name) => findTopic(deps.image(), name)?.partitions ?? [],
+          ),
+        ),
       settings: () => {
         const { backoffMs, mapBytes, bytesPerSecond } = settings();
         return {

@@ -210,12 +210,13 @@ export class BrokerLogs implements ReplicaLogs, HighWatermarkCheckpoint {
       directory.opened(id)?.setConfig(this.#options.configOf(id.topicName));
   }
 
-  /** The open logs of leaders and followers. */
+  /** The open logs of leaders and followers: all of them, or those of the given partitions. */
   *opened(
-    isWanted: (topicName: string) => boolean = () => true,
+    among?: readonly { topicId: Uuid; partition: number }[],
   ): Generator<{ topicName: string; log: PartitionLog }> {
-    for (const { id, directory } of this.#all()) {
-      const log = isWanted(id.topicName) && directory.failure === null ? directory.opened(id) : undefined;
+    for (const { id, directory } of among?.flatMap((one) => this.#logs.get(keyOf(one)) ?? []) ??
+      this.#all()) {
+      const log = directory.failure === null ? directory.opened(id) : undefined;
       if (log !== undefined) yield { topicName: id.topicName, log };
     }
   }

@@ -113,10 +113,10 @@ export class KeyedHash {
     }
     this.#word(low, high);
     v[4]! ^= 0xee;
-    for (let n = 0; n < 4; n++) round(v);
+    rounds(v, 4);
     this.#output(0);
     v[2]! ^= 0xdd;
-    for (let n = 0; n < 4; n++) round(v);
+    rounds(v, 4);
     this.#output(2);
   }
 
@@ -137,8 +137,7 @@ export class KeyedHash {
     const v = this.#v;
     v[6]! ^= low;
     v[7]! ^= high;
-    round(v);
-    round(v);
+    rounds(v, 2);
     v[0]! ^= low;
     v[1]! ^= high;
   }
@@ -154,31 +153,62 @@ function littleEndian(bytes: Uint8Array, at: number): number {
   return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
 }
 
-/** v[a] += v[b]; v[b] = rotate left(v[b], by) ^ v[a]. Indexes are those of the low words. */
-function half(v: Int32Array, a: number, b: number, by: number): void {
-  const al = v[a]!;
-  const bl = v[b]!;
-  const bh = v[b + 1]!;
-  const low = (al + bl) | 0;
-  // The carry is random, so a branch for it would be mispredicted half of the time.
-  const carry = ((al & bl) | ((al | bl) & ~low)) >>> 31;
-  v[a] = low;
-  v[a + 1] = (v[a + 1]! + bh + carry) | 0;
-  v[b] = ((bl << by) | (bh >>> (32 - by))) ^ v[a]!;
-  v[b + 1] = ((bh << by) | (bl >>> (32 - by))) ^ v[a + 1]!;
+/** The carry of `sum = a + b`. It is random, so a branch would be mispredicted half of the time. */
+function carry(a: number, b: number, sum: number): number {
+  return ((a & b) | ((a | b) & ~sum)) >>> 31;
 }
 
-function swap(v: Int32Array, a: number): void {
-  const low = v[a]!;
-  v[a] = v[a + 1]!;
-  v[a + 1] = low;
-}
+/** SipRound, spelled out on the low and high words so that they stay in registers. */
+function rounds(v: Int32Array, count: number): void {
+  let l0 = v[0]!;
+  let h0 = v[1]!;
+  let l1 = v[2]!;
+  let h1 = v[3]!;
+  let l2 = v[4]!;
+  let h2 = v[5]!;
+  let l3 = v[6]!;
+  let h3 = v[7]!;
+  for (let n = 0, t = 0; n < count; n++) {
+    t = (l0 + l1) | 0;
+    h0 = (h0 + h1 + carry(l0, l1, t)) | 0;
+    l0 = t;
+    t = ((l1 << 13) | (h1 >>> 19)) ^ l0;
+    h1 = ((h1 << 13) | (l1 >>> 19)) ^ h0;
+    l1 = t;
+    t = l0;
+    l0 = h0;
+    h0 = t;
 
-function round(v: Int32Array): void {
-  half(v, 0, 2, 13);
-  swap(v, 0);
-  half(v, 4, 6, 16);
-  half(v, 0, 6, 21);
-  half(v, 4, 2, 17);
-  swap(v, 4);
+    t = (l2 + l3) | 0;
+    h2 = (h2 + h3 + carry(l2, l3, t)) | 0;
+    l2 = t;
+    t = ((l3 << 16) | (h3 >>> 16)) ^ l2;
+    h3 = ((h3 << 16) | (l3 >>> 16)) ^ h2;
+    l3 = t;
+
+    t = (l0 + l3) | 0;
+    h0 = (h0 + h3 + carry(l0, l3, t)) | 0;
+    l0 = t;
+    t = ((l3 << 21) | (h3 >>> 11)) ^ l0;
+    h3 = ((h3 << 21) | (l3 >>> 11)) ^ h0;
+    l3 = t;
+
+    t = (l2 + l1) | 0;
+    h2 = (h2 + h1 + carry(l2, l1, t)) | 0;
+    l2 = t;
+    t = ((l1 << 17) | (h1 >>> 15)) ^ l2;
+    h1 = ((h1 << 17) | (l1 >>> 15)) ^ h2;
+    l1 = t;
+    t = l2;
+    l2 = h2;
+    h2 = t;
+  }
+  v[0] = l0;
+  v[1] = h0;
+  v[2] = l1;
+  v[3] = h1;
+  v[4] = l2;
+  v[5] = h2;
+  v[6] = l3;
+  v[7] = h3;
 }

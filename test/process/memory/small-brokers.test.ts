@@ -1,5 +1,6 @@
 // test: three brokers with 512 MB each do everything that takes memory at once. None is killed, no leader
 // moves, and every record arrives. OTTLA_MEMORY_MINUTES=30 runs the long form, which needs 20 GB of disk.
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { type Admin, Consumer, Producer } from "../../../client/index.ts";
@@ -206,15 +207,20 @@ it("brokers with 512 MB serve 2,000 partitions to 100 consumers that catch up", 
   };
   using _ = setInterval(report, 30_000);
 
-  await Promise.race([
-    death.promise,
-    load
-      .prepare()
-      .then(() => load.run())
-      .then(() => load.verify()),
-  ]);
-  report();
-  expect(await leadersOf(admin)).toEqual({ moved: [0, 0, 0], term });
+  const warnings = (): string =>
+    cluster.brokers
+      .flatMap(
+        ({ id }) =>
+          readFileSync(cluster.folder.logPath(id), "utf8")
+            .match(/^.*(?:"warn"|"error"|fenced).*$/gm)
+            ?.slice(0, 30) ?? [],
+      )
+      .join("\n");
+  for (const phase of ["prepare", "run", "verify"] as const) {
+    await Promise.race([death.promise, load[phase]()]);
+    report();
+    expect(await leadersOf(admin), `${phase}:\n${warnings()}`).toEqual({ moved: [0, 0, 0], term });
+  }
   for (const { http } of cluster.brokers) {
     expect(await metricOf(http, "ottla_memory_budget_bytes")).toBe(limitBytes / 4);
     await until("compaction has run", () => metricOf(http, "ottla_log_cleaner_records_removed_total"));
