@@ -149,7 +149,7 @@ export class LogFolder {
   }
 
   /** Opens the log, in steps. Nothing else may use it before the last step. Throws LogDamagedError. */
-  *recover({ indexIntervalBytes, segmentBytes }: LogConfig): Steps<void> {
+  *recover({ indexIntervalBytes, segmentBytes, isVerifiedAfterCrash }: LogConfig): Steps<void> {
     const segmentOptions = this.#segmentOptions(indexIntervalBytes);
     if (!this.#isCreated) {
       this.segments = [new Segment({ ...segmentOptions, baseOffset: 0 })];
@@ -176,6 +176,7 @@ export class LogFolder {
       startOffset,
       isClean,
       usesIndexFiles: epochs !== null,
+      usesResumePoints: epochs !== null && !isClean && !isVerifiedAfterCrash,
       removeSegment: (segment) => this.removeSegment(segment),
       keepTornTail: (offset) => this.directory.aside.keepTornTail(this.name, offset),
       seal: (segment) => this.seal(segment),

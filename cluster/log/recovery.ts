@@ -100,6 +100,8 @@ interface RecoveryOptions extends Omit<SegmentOptions, "baseOffset"> {
   isClean: boolean;
   /** If false, all segments are read. */
   usesIndexFiles: boolean;
+  /** If false, a segment is read from its start. */
+  usesResumePoints: boolean;
   /** Removes a segment that does not belong to the log, with its files. */
   removeSegment(segment: Segment): void;
   /** Called for a segment that was read once the next one is known to follow it. */
@@ -223,8 +225,8 @@ class Recovery {
   }
 
   #resume(segment: Segment): void {
-    const { isClean, usesIndexFiles, recoveryPoint } = this.#options;
-    const resumed = isClean || !usesIndexFiles ? null : resumeSegment(this.#options, segment, recoveryPoint);
+    const { usesResumePoints, recoveryPoint } = this.#options;
+    const resumed = usesResumePoints ? resumeSegment(this.#options, segment, recoveryPoint) : null;
     if (resumed === null) return;
     this.#epoch = resumed.epoch;
     this.#transactions = resumed.open;

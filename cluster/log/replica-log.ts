@@ -25,6 +25,8 @@ export interface LogConfig {
   usesReserve?: ReserveUser | false;
   /** True if the log is never compacted, so batches that would leave a gap are refused. */
   isGapless?: boolean;
+  /** True if recovery verifies the whole active segment, so that damage is reported at the start. */
+  isVerifiedAfterCrash?: boolean;
   /** True if the folder is created only at the first write, which may come much later. */
   isCreatedLazily?: boolean;
   /** True if appends may become durable through the directory's sync journal. */

@@ -38,6 +38,7 @@ export const metadataLogConfig: LogConfig = {
   producerExpirationMs: Number.MAX_SAFE_INTEGER,
   usesReserve: "metadata",
   isGapless: true,
+  isVerifiedAfterCrash: true,
 };
 
 const partitionsPerTurn = 20;

@@ -117,6 +117,7 @@ export class VirtualRaftHost {
       indexIntervalBytes: 4096,
       maxMessageBytes: 1e8,
       producerExpirationMs: 1e9,
+      isVerifiedAfterCrash: true,
     });
     env.disk.makeDirectory("/raft");
     await env.disk.syncDirectory("/");
