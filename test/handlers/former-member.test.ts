@@ -40,12 +40,18 @@ describe.each(["classic", "consumer"] as const)("with the %s protocol", (groupPr
   }
 
   it("metadata from before the first join stands for a classic member, for its own partitions", async () => {
-    const { join, take, copy, results } = await setUp();
+    const { cluster, join, take, copy, results } = await setUp();
     const consumer = await join();
     const early = consumer.groupMetadata();
     const outcome = await copy(await take(consumer, 3), 3, early).catch(({ code }) => code);
     const second = await join();
-    const stranger = copy(["again"], 3, second.groupMetadata());
+    const secondEarly = second.groupMetadata();
+    await cluster.until(
+      "the second member has joined",
+      () => second.groupMetadata().generationOrMemberEpoch > 0,
+    );
+    // The random member ids decide which of the two gets the partition.
+    const stranger = copy(["again"], 3, consumer.assignment().length === 0 ? early : secondEarly);
     await expect(stranger).rejects.toMatchObject({ code: "COMMIT_FENCED" });
     const expected = groupProtocol === "classic" ? [undefined, ["a", "b", "c"]] : ["COMMIT_FENCED", []];
     expect([outcome, await results()]).toEqual(expected);

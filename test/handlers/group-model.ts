@@ -14,6 +14,8 @@ export class GroupModel {
   readonly finished = new Set<Entry>();
   /** Finished without a result: filtered, sought past, or disposed of by the policy. */
   readonly withoutResult = new Set<Entry>();
+  /** Records that a handler has finished by filtering them out. */
+  readonly filtered = new Set<Entry>();
   /** Ids of records that the policy has written to a retry topic or a dead-letter topic. */
   readonly retried = new Set<string>();
   readonly deadLetters = new Set<string>();
@@ -100,7 +102,7 @@ export class GroupModel {
     for (const id of this.deadLetters) {
       // A pipeline's dead letter is aborted with its transaction, and the record may then succeed.
       const found = [...letters.filter((entry) => entry.id === id), ...this.#results(id)];
-      const isOwed = owed.some((entry) => entry.id === id);
+      const isOwed = owed.some((entry) => entry.id === id && !this.filtered.has(entry));
       if (isOwed && !found.some(({ status }) => status === "committed"))
         missing.push(`the dead letter of ${id}`);
     }

@@ -170,7 +170,10 @@ class Handler {
     this.#member.finish(this.#call, entries, this.#isExempt);
     if (this.#group.plan.commit === "consumer" && !this.#hasRequestedCommit)
       for (const entry of entries) this.#call.tenure.unrequested.add(entry);
-    for (const entry of entries) if (this.#planOf(entry).isFiltered) this.#group.withoutResult.add(entry);
+    for (const entry of entries.filter((one) => this.#planOf(one).isFiltered)) {
+      this.#group.withoutResult.add(entry);
+      this.#group.filtered.add(entry);
+    }
     this.#settled = count;
   }
 
