@@ -66,8 +66,8 @@ class Load {
     const loops = [
       ...range(100).map((n) => this.#repeat(() => this.#catchUp(n))),
       ...range(12).map((n) => this.#repeat(() => this.#freeze(n % 3))),
-      ...range(4).map((lane) => this.#repeat(() => this.#shortLivedProducer(lane))),
-      ...range(4).map(() => this.#repeat(() => this.#group())),
+      ...range(25).map((lane) => this.#repeat(() => this.#shortLivedProducer(lane))),
+      ...range(10).map(() => this.#repeat(() => this.#group())),
       this.#repeat(() => this.#update()),
       this.#repeat(() => this.#copy()),
     ];
@@ -119,7 +119,7 @@ class Load {
 
   async #shortLivedProducer(lane: number): Promise<void> {
     await using producer = new Producer({ bootstrap: this.#bootstrap });
-    const first = 500 * lane + 20 * (this.counts.producers++ % 25);
+    const first = 80 * lane + 20 * (this.counts.producers++ % 4);
     await this.wide.write(
       producer,
       range(20).map((n) => first + n),
