@@ -11,7 +11,7 @@ async function backlog() {
   return { made, fetch, share: made.leader.memory!.of.responses };
 }
 
-it("responses shrink with the free memory, down to one batch, whatever minimum the client wants", async () => {
+it("responses shrink with the free memory, down to one batch, despite fetch.min.bytes", async () => {
   const { made, fetch, share } = await backlog();
   const counts = [];
   for (const taken of [0, 90_000, 170_000]) {
@@ -21,7 +21,7 @@ it("responses shrink with the free memory, down to one batch, whatever minimum t
   expect(counts).toEqual([3, 2, 1]);
 });
 
-it("without free memory, a consumer that keeps up is served, and the others wait for records in turn", async () => {
+it("without free memory, a consumer that keeps up is served, and the others take turns", async () => {
   const { made, fetch, share } = await backlog();
   share.add(share.bytes);
   const served: number[][] = [];

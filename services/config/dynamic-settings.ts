@@ -125,8 +125,8 @@ const reserveUsers: ReadonlyMap<string, ReserveUser> = new Map([
 ]);
 
 /**
- * Every transaction leaves a marker in a coordinator's log, and every expired group or id a tombstone. Those of
- * a whole day would slow down each failover. A replica that misses one copies the log again (purges.ts).
+ * Every transaction leaves a marker in a coordinator's log, and every expired group or id a tombstone. Those
+ * of a whole day would slow down each failover. A replica that misses one copies the log again (purges.ts).
  */
 const internalDefaults: Readonly<Record<string, string>> = { "delete.retention.ms": "600000" };
 

@@ -44,7 +44,7 @@ export class ConnectionMemory {
     this.#leaveQueue = null;
   }
 
-  /** `wholeBytes`: the complete requests that the connection holds. Returns whether its socket may be read. */
+  /** `wholeBytes`: the complete requests that the connection holds. Returns whether it may be read. */
   update(wholeBytes: number): boolean {
     this.#wholeBytes = wholeBytes;
     this.#count();

@@ -312,7 +312,7 @@ export const parts: readonly Part[] = [
     about: "brokers with 512 MB under load, and a heap that returns to its level after churn",
     files: ["test/process/{churn,memory/*}.test.ts"],
     needs: [],
-    covers: ["base/memory-budget.ts", "services/kafka/", "services/broker/fetch", "cluster/log/"],
+    covers: ["base/memory-budget.ts", "services/kafka/", "services/broker/", "cluster/log/"],
   },
   {
     name: "conformance",

@@ -46,7 +46,7 @@ it("all replicas know the same producers, also one that copies the log later or 
   expect(known()).toEqual([1, 1, 1]);
 }, 60_000);
 
-it("the log of a group coordinator stays small on all replicas, however often the group commits", async () => {
+it("a coordinator's log stays small on all replicas, however often its group commits", async () => {
   const cluster = await VirtualBrokers.start(3, { "offsets.topic.num.partitions": 1 });
   const { admin, world } = cluster;
   await cluster.run(admin.createTopics([{ name: "t", partitions: 10 }]));

@@ -205,8 +205,7 @@ class LogModelRun {
   #rot(): void {
     const { random } = this.#world;
     if (random.chance(0.5)) return;
-    const names =
-      /\.(index|timeindex|txnindex|snapshot|resume)$|leader-epoch-checkpoint$|recovery-point-offset-checkpoint$/;
+    const names = /\.((time|txn)?index|snapshot|resume)$|(leader-epoch|recovery-point-offset)-checkpoint$/;
     const paths = this.#node.disk.files().filter(({ path, bytes }) => names.test(path) && bytes.length > 0);
     if (paths.length === 0) return;
     for (let left = 1 + random.below(3); left > 0; left--)
