@@ -6,22 +6,24 @@
 
 const MiB = 1024 * 1024;
 
-/** In sixteenths of the budget. */
+/** In 32nds of the budget. */
 const shares = {
-  /** Requests that are arriving, waiting to start, or waiting for their records to be replicated. */
-  requests: 2,
+  /** Requests that are arriving, or whose records are not in a log yet. */
+  requests: 4,
   /** Responses that the kernel has not accepted yet. */
-  responses: 4,
+  responses: 6,
+  /** The requests and responses of clients that take seconds to transfer one. */
+  slowClients: 3,
   /** Records that followers have not acknowledged yet. */
-  replication: 2,
+  replication: 4,
   /** Appends that wait for a slow disk. */
-  writes: 2,
+  writes: 4,
   /** The keys of a compaction pass. */
-  compaction: 4,
+  compaction: 8,
   /** Indexes of aborted transactions. The other indexes are searched in their files. */
   indexes: 1,
   /** Incremental fetch sessions. */
-  sessions: 1,
+  sessions: 2,
   /** Records that were read ahead, and buffers that await reuse. */
   caches: 0,
 } as const;
@@ -30,7 +32,7 @@ export type MemoryUse = keyof typeof shares;
 export const memoryUses = Object.keys(shares) as readonly MemoryUse[];
 
 /** One thread gains nothing from more, and the page cache puts the rest of the machine to better use. */
-export const defaultBudgetBytesMax = 256 * MiB;
+export const defaultBudgetBytesMax = 512 * MiB;
 const defaultBudgetBytesMin = 16 * MiB;
 
 /** `memoryBytes` is the broker's part of its container or machine. */
@@ -44,7 +46,7 @@ export class MemoryBudget {
 
   constructor(bytes: number = defaultBudgetBytesMax) {
     this.bytes = bytes;
-    const entries = memoryUses.map((use) => [use, new MemoryShare(Math.floor((bytes * shares[use]) / 16))]);
+    const entries = memoryUses.map((use) => [use, new MemoryShare(Math.floor((bytes * shares[use]) / 32))]);
     this.of = Object.fromEntries(entries);
   }
 
@@ -107,12 +109,16 @@ export class MemoryShare {
 
 /** What one owner holds of a share. Closing returns all of it, whatever the owner still had in progress. */
 export class MemoryHold {
-  readonly share: MemoryShare;
+  #share: MemoryShare;
   #bytes = 0;
   #isClosed = false;
 
   constructor(share: MemoryShare) {
-    this.share = share;
+    this.#share = share;
+  }
+
+  get share(): MemoryShare {
+    return this.#share;
   }
 
   get bytes(): number {
@@ -122,7 +128,15 @@ export class MemoryHold {
   add(bytes: number): void {
     if (this.#isClosed) return;
     this.#bytes += bytes;
-    this.share.add(bytes);
+    this.#share.add(bytes);
+  }
+
+  moveTo(share: MemoryShare): void {
+    const from = this.#share;
+    if (share === from) return;
+    this.#share = share;
+    share.add(this.#bytes);
+    from.add(-this.#bytes);
   }
 
   set(bytes: number): void {

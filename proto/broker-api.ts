@@ -4,7 +4,7 @@
 // There is one method for each API that brokers serve, with one request type and one response type: the codec
 // hides the differences between versions. An error of one topic or partition is a code in the response; a
 // call that fails as a whole throws BrokerError.
-import type { MemoryBudget } from "../base/memory-budget.ts";
+import type { MemoryBudget, MemoryShare } from "../base/memory-budget.ts";
 import type { RequestError } from "./kafka/api.ts";
 import type { ApiName, RequestOf, ResponseOf, ServedApiName } from "./kafka/apis.ts";
 import type { AclOperation, ResourceType } from "./security/acl.ts";
@@ -22,6 +22,8 @@ export interface RequestContext {
   readonly apiVersion: number;
   /** Cancelled when the client no longer waits; a waiting operation may then end early. */
   readonly signal: CancelSignal;
+  /** A Produce clears the flag once its records are in the logs, and need no more of the memory budget. */
+  readonly request?: { holdsMemory: boolean };
   /** For byte strings of the response: allocating a buffer for each costs more than filling it. */
   readonly responseBuffers?: ResponseBuffers | undefined;
   /** Set by the gate of a broker that has an authorizer. */
@@ -87,6 +89,8 @@ export interface Rights {
 }
 
 export interface ResponseBuffers {
+  /** The part of the memory budget that the response draws on. */
+  readonly share: MemoryShare;
   /** A buffer whose content is kept until the response was sent, or until `giveAllBack`. */
   lend(): Uint8Array;
   giveAllBack(): void;

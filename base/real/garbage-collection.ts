@@ -24,21 +24,23 @@ export function collectForBuffers(): void {
 
 /** What Node takes besides the heap. */
 const runtimeBytes = 100e6;
+/** Collecting less often than this saves little. */
+const garbageBytes = 80e6;
 const adjustEveryMs = 250;
 /** Below this, a large heap would be collected all the time. */
 const growingPercentMin = 25;
 
 /**
- * Lets garbage of a third of the budget gather between full collections. A large heap takes long to collect,
- * so it gets more if `limitBytes` has room. V8 only takes a percentage, which also applies to the cleaner's
- * thread.
+ * Lets garbage of up to a third of the budget gather between full collections. A large heap takes long to
+ * collect, so it gets more if `limitBytes` has room. V8 only takes a percentage, which also applies to the
+ * cleaner's thread.
  */
 export function limitGarbage(budget: MemoryBudget, limitBytes: number): void {
   let current = 300;
   setInterval(() => {
     const { used_heap_size: heap, external_memory: external } = getHeapStatistics();
     const room = limitBytes - runtimeBytes - budget.bytes - heap;
-    const bytes = Math.max(budget.bytes / 3, Math.min(1.5 * heap, room / 4));
+    const bytes = Math.max(Math.min(budget.bytes / 3, garbageBytes), Math.min(1.5 * heap, room / 4));
     const steps = Math.round(
       (100 * bytes) / (heap + external + budget.of.compaction.used) / growingPercentMin,
     );

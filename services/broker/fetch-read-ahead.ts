@@ -6,7 +6,7 @@
 // the log, which ignores them if their segment was truncated or replaced.
 //
 // Invariants: a buffer belongs to one expected fetch, one response or the free list. Together they
-// stay within `budgetShare`, and each is released within three sweeps of its last use.
+// stay within `bytesMax`, and each is released within three sweeps of its last use.
 import { limits } from "../../base/limits.ts";
 import { type MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
 import type { Clock } from "../../base/ports/clock.ts";
@@ -15,8 +15,8 @@ import type { RequestContext } from "../../proto/broker-api.ts";
 import type { ClientPartition } from "./deps.ts";
 
 const MiB = 1024 * 1024;
-/** The most that it borrows of the memory budget. */
-const budgetShare = 1 / 8;
+/** It borrows no more than this, and no more than an eighth of the memory budget. */
+const bytesMax = 32 * MiB;
 const partitionBytesMax = 4 * MiB;
 /**
  * No further partitions of a response are read ahead beyond these limits. A fast consumer would be back
@@ -181,7 +181,8 @@ export class ReadAhead {
       if (at < this.#unusedCount) this.#unusedCount--;
       return this.#free.splice(at, 1)[0]!;
     }
-    if (this.bytes + size > budgetShare * this.#budget.bytes || size > this.#budget.unused) return null;
+    const { bytes, unused } = this.#budget;
+    if (this.bytes + size > Math.min(bytesMax, bytes / 8) || size > unused) return null;
     this.#memory.add(size);
     return Buffer.allocUnsafeSlow(size);
   }

@@ -298,7 +298,8 @@ class Reader {
 
   /**
    * A client whose own limits leave room for all its partitions need not rotate them. If the budget may cut
-   * the response short, reading therefore begins at a random one, or the last ones would starve.
+   * the response short, every other read therefore begins at a random one, or the last ones would starve.
+   * The rest keep the client's order, by which it gets batches above its limit for a partition (KIP-74).
    */
   #firstToRead(): number {
     if (!this.#isRationed) return 0;
@@ -310,7 +311,7 @@ class Reader {
     }
     if (bytes <= this.#bytesLeft) return 0;
     // Each read of one request begins at the same partition, whose records may have been loaded for it.
-    this.#options.first ??= Math.floor(this.#deps.random.float() * count);
+    this.#options.first ??= Math.max(0, Math.floor((2 * this.#deps.random.float() - 1) * count));
     return this.#options.first;
   }
 

@@ -101,6 +101,7 @@ function acknowledge(
   context: RequestContext,
   topics: readonly TopicAttempts[],
 ): Response | Promise<Response> {
+  if (context.request) context.request.holdsMemory = false;
   const pending = acks === -1 ? allCommitted(deps, topics, Math.max(0, timeoutMs)) : lateWrites(topics);
   if (pending === null) return responseOf(deps, context, topics);
   return pending.then(() => responseOf(deps, context, topics));

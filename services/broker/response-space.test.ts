@@ -1,10 +1,10 @@
-// test: fetches when the memory for responses is short.
+// test: fetches and produce requests when the memory budget is short.
 import { expect, it } from "vitest";
 import { fetchRequest, fixture, produceRequest, values } from "../../test/broker/broker-fixture.ts";
 
-/** Responses have 256 KiB, and the log has twenty batches of 20 kB and a small one. */
+/** Responses have 384 KiB, and the log has twenty batches of 20 kB and a small one. */
 async function backlog() {
-  const made = await fixture({ overrides: [`ottla.memory.budget.bytes=${2 ** 20}`] });
+  const made = await fixture({ overrides: [`ottla.memory.budget.bytes=${2 ** 21}`] });
   for (const value of [...new Array<string>(20).fill("x".repeat(20_000)), "last"])
     await made.run(made.leader.produce(produceRequest(-1, value), made.context()));
   const fetch = (options = {}) => made.leader.fetch(fetchRequest(options), made.context());
@@ -14,11 +14,11 @@ async function backlog() {
 it("responses shrink with the free memory, down to one batch, despite fetch.min.bytes", async () => {
   const { made, fetch, share } = await backlog();
   const counts = [];
-  for (const taken of [0, 90_000, 170_000]) {
+  for (const taken of [0, 50_000, 300_000]) {
     share.add(taken);
     counts.push(values(await made.run(fetch({ minBytes: 500_000, maxWaitMs: 60_000 }), 100)).length);
   }
-  expect(counts).toEqual([3, 2, 1]);
+  expect(counts).toEqual([4, 2, 1]);
 });
 
 it("without free memory, a consumer that keeps up is served, and the others take turns", async () => {
@@ -45,6 +45,25 @@ it("no partition starves, although the client always lists them in the same orde
     served.add([0, 1, 2, 3].findIndex((at) => values(response, at).length > 0));
   }
   expect([...served].sort()).toEqual([0, 1, 2, 3]);
+});
+
+it("a batch above the limit of its partition is sent when the client lists it first", async () => {
+  const { made } = await backlog();
+  const [large] = fetchRequest({ maxBytes: 10_000 }).topics[0]!.partitions;
+  const request = fetchRequest({ offset: 20, partitions: new Array(50).fill(0) });
+  request.topics[0]!.partitions.unshift(large!);
+  let served = 0;
+  for (let n = 0; n < 40; n++)
+    served += values(await made.run(made.leader.fetch(request, made.context()))).length;
+  expect(served).toBeGreaterThan(12);
+});
+
+it("a Produce holds no memory while its records are replicated", async () => {
+  const made = await fixture();
+  const request = { holdsMemory: true };
+  const response = made.leader.produce(produceRequest(-1), made.context({ request }));
+  expect([response instanceof Promise, request.holdsMemory]).toEqual([true, false]);
+  await made.run(Promise.resolve(response));
 });
 
 it("a session that its client has abandoned is forgotten", async () => {

@@ -1,8 +1,9 @@
 // shell: the memory for the records of one Fetch response: how much it may take, and where they are read to.
 //
-// A response may take a quarter of what is free in the responses' share, so fetches shrink as more of them
-// are in flight. Once nothing is free, consumers that keep up still get their few records at once, and those
-// that are behind take turns. They wait rather than get an empty response, which a client may take for a gap.
+// A response may take a quarter of an empty share, but only a 128th of one that is half full, and soon no
+// more than a batch. A few large responses thus leave room for hundreds of small ones. Once nothing is free,
+// consumers that keep up still get their few records at once, and those that are behind take turns. They wait
+// rather than get an empty response, which a client may take for a gap.
 import { limits } from "../../base/limits.ts";
 import type { MemoryShare } from "../../base/memory-budget.ts";
 import type { CancelSignal, ResponseBuffers } from "../../proto/broker-api.ts";
@@ -15,18 +16,20 @@ export class ResponseSpace {
   #hasTurn = false;
   #usesPool = true;
 
+  /** `share` is for callers that lend no buffers. */
   constructor(buffers: ResponseBuffers | undefined, share: MemoryShare) {
     this.#buffers = buffers;
-    this.#share = share;
+    this.#share = buffers?.share ?? share;
   }
 
   /** Called before the partitions are read. `isExhausted`: a read that needs more must wait for its turn. */
   allowance(): { bytes: number; isExhausted: boolean } {
-    const { free, bytes } = this.#share;
-    const isExhausted = free <= 0 && !this.#hasTurn;
-    this.#usesPool = !isExhausted;
-    const least = Math.min(isExhausted ? limits.smallMessageBytes : limits.responseBufferBytes, bytes / 16);
-    return { bytes: Math.floor(Math.max(least, free / 4)), isExhausted };
+    const { free, bytes, isShort } = this.#share;
+    // A pooled buffer counts in full, however little of it is used.
+    this.#usesPool = !isShort;
+    const least = Math.min(limits.smallMessageBytes, bytes / 16);
+    const most = (bytes / 4) * (free / bytes) ** 5;
+    return { bytes: Math.floor(Math.max(least, most)), isExhausted: free <= 0 && !this.#hasTurn };
   }
 
   /** Resolves when it is this response's turn, or the client has gone. `endTurn` must follow the read. */

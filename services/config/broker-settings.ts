@@ -159,7 +159,7 @@ export const brokerSettings = [
     long(65_536),
     null,
     "The memory that each broker uses for requests, responses, replication, compaction and caches. By " +
-      "default, a quarter of its part of the container or machine, from 16 to 256 MiB.",
+      "default, a quarter of its part of the container or machine, from 16 to 512 MiB.",
   ),
   setting(
     "ottla.log.dir.reserve.bytes",

@@ -18,7 +18,7 @@ function produce(bytes: number): Uint8Array {
   return encodeRequest({ ...head, api: apis.Produce, version: 9, body: { acks: -1, topicData } });
 }
 
-/** Requests get 1 MB of the default budget, and responses 2 MB. */
+/** Requests get 1 MB of the default budget, and responses 1.5 MB. */
 async function fixture(budgetBytes = 8_000_000) {
   const world = createVirtualWorld({ seed: 1 });
   const { network } = world.addNode("client").start();
@@ -77,17 +77,18 @@ it("clients that only announce large requests do not hold the budget", async () 
   expect(listeners.connectionCount).toBe(3);
 });
 
-it("a sender that stalls is closed when memory is short, and a slow one is not", async () => {
+it("a sender that stalls is closed when others wait for memory, and a slow one is not", async () => {
   const { world, broker, send, requests } = await fixture();
   const frame = produce(1_000_000);
   const slow = await send(frame.subarray(0, 900_000));
   const stalled = await send(frame.subarray(0, 900_000));
+  await send(produce(70_000));
   for (let at = 900_000; at < frame.length; at += 3_000) {
     slow.send(frame.subarray(at, at + 3_000));
     await world.runFor(1_000);
   }
-  expect([slow.isClosed, stalled.isClosed, broker.calls.length]).toEqual([false, true, 1]);
-  expect(requests.used).toBe(frame.length - 4);
+  expect([slow.isClosed, stalled.isClosed, broker.calls.length]).toEqual([false, true, 2]);
+  expect(requests.waiting).toBe(0);
 });
 
 it.each([
@@ -98,8 +99,67 @@ it.each([
   (await send(fetch)).socket.pause();
   const partitions = [0, 1].map(() => ({ records: new Uint8Array(4_000_000) }));
   broker.calls[0]!.answer.resolve({ responses: [{ topic: "t", partitions }] });
-  await world.runFor(8_000);
+  await world.runFor(58_000);
   expect(responses.used).toBeGreaterThan(8_000_000);
   await world.runFor(5_000);
   expect([listeners.connectionCount, Math.sign(responses.used)]).toEqual([open, open]);
+});
+
+it("a client that was slow waits in a share of its own, until it has been fast for a minute", async () => {
+  const { world, broker, send, slowClients, responses } = await fixture();
+  broker.immediate = (name) => (name === "produce" ? defaultMessage(apis.Produce.response) : undefined);
+  const frame = produce(400_000);
+  const slow = await send(frame.subarray(0, 100_000));
+  await world.runFor(2_500);
+  slow.send(frame.subarray(100_000));
+  await world.runFor(10);
+
+  slowClients.add(slowClients.bytes);
+  slow.send(frame.subarray(0, 10));
+  const fast = await send(frame);
+  slow.send(frame.subarray(10));
+  await world.runFor(100);
+  expect([slow.frames.length, fast.frames.length, slowClients.waiting]).toEqual([1, 1, 1]);
+  slowClients.add(-slowClients.bytes);
+  await world.runFor(100);
+  expect(slow.frames).toHaveLength(2);
+
+  for (const [afterMs, share] of [
+    [0, slowClients],
+    [61_000, responses],
+  ] as const) {
+    await world.runFor(afterMs);
+    slow.send(fetch);
+    await world.runFor(100);
+    const { context, answer } = broker.calls.at(-1)!;
+    expect(context.responseBuffers!.share).toBe(share);
+    answer.resolve(defaultMessage(apis.Fetch.response));
+  }
+});
+
+it("a consumer that takes seconds to read a response becomes a slow client", async () => {
+  const { world, broker, send, slowClients } = await fixture();
+  const client = await send(fetch);
+  client.socket.pause();
+  const partitions = [0, 1].map(() => ({ records: new Uint8Array(4_000_000) }));
+  broker.calls[0]!.answer.resolve({ responses: [{ topic: "t", partitions }] });
+  await world.runFor(2_500);
+  client.socket.resume();
+  client.send(fetch);
+  await world.runFor(500);
+  expect(broker.calls[1]!.context.responseBuffers!.share).toBe(slowClients);
+});
+
+it("neither appended records nor a connection that is paused anyway hold the budget", async () => {
+  const { world, broker, send, requests } = await fixture();
+  const frame = produce(400_000);
+  const client = await send(frame);
+  broker.calls[0]!.context.request!.holdsMemory = false;
+  await world.runFor(1_100);
+  expect(requests.used).toBe(0);
+
+  const small = produce(1);
+  client.send(Buffer.concat([...new Array(64).fill(small), frame.subarray(0, 100)]));
+  await world.runFor(100);
+  expect(requests.used).toBeLessThan(10_000);
 });

@@ -3,14 +3,23 @@
 // A large request reserves its announced size before more of it is read, and is then read to its end.
 // Otherwise the budget could fill up with halves of requests, none of which can complete. Small requests
 // never wait for other connections, so heartbeats and commits always get through.
+//
+// A slow client holds its memory far longer than a fast one. Once a connection has taken more than a second
+// over a transfer, its next ones use a share in which slow clients can only delay each other.
 import { limits } from "../../base/limits.ts";
-import { type MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
+import { type MemoryBudget, MemoryHold, type MemoryShare } from "../../base/memory-budget.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 
 export const sweepEveryMs = 1_000;
-/** A client has stalled if it moves less than `progressBytes` in this many sweeps. */
-export const stalledSweeps = 10;
+/** A transfer that this many sweeps find in progress makes its connection slow, for `slowForSweeps`. */
+const slowSweeps = 2;
+const slowForSweeps = 60;
+/**
+ * A client has stalled if it moves less than `progressBytes` in this many sweeps. The kernel may accept data
+ * in steps of megabytes, so a slow reader can look stalled. It gets more time unless others are waiting.
+ */
+const stalledSweeps = { waitedFor: 10, short: 60 };
 const progressBytes = 16 * 1024;
 /** Commits and fetches for thousands of partitions count as small too. */
 const smallControlBytes = 1024 * 1024;
@@ -20,11 +29,15 @@ type IncompleteFrame = Pick<FrameSplitter, "announcedBytes" | "pendingBytes" | "
 export class ConnectionMemory {
   readonly responses: MemoryHold;
   readonly #requests: MemoryHold;
+  readonly #budget: MemoryBudget;
   readonly #frame: IncompleteFrame;
   readonly #onAdmitted: () => void;
   #wholeBytes = 0;
   /** Sweeps since the incomplete frame was admitted; -1 if it was not. */
   #admittedSweeps = -1;
+  /** Sweeps that have found the present response unsent. */
+  #unsentSweeps = 0;
+  #slowSweepsLeft = 0;
   #leaveQueue: (() => void) | null = null;
   readonly #sending = new Progress();
   readonly #receiving = new Progress();
@@ -33,6 +46,7 @@ export class ConnectionMemory {
   constructor(budget: MemoryBudget, frame: IncompleteFrame, onAdmitted: () => void) {
     this.responses = new MemoryHold(budget.of.responses);
     this.#requests = new MemoryHold(budget.of.requests);
+    this.#budget = budget;
     this.#frame = frame;
     this.#onAdmitted = onAdmitted;
   }
@@ -44,15 +58,30 @@ export class ConnectionMemory {
     this.#leaveQueue = null;
   }
 
-  /** `wholeBytes`: the complete requests that the connection holds. Returns whether it may be read. */
-  update(wholeBytes: number): boolean {
+  /** A Fetch begins. Returns where the memory of its response is counted. */
+  beginFetch(): MemoryHold {
+    this.responses.moveTo(this.#shareFor("responses"));
+    return this.responses;
+  }
+
+  #shareFor(use: "requests" | "responses"): MemoryShare {
+    return this.#budget.of[this.#slowSweepsLeft > 0 ? "slowClients" : use];
+  }
+
+  /** `wholeBytes`: the complete requests that the connection holds. */
+  update(wholeBytes: number): void {
     this.#wholeBytes = wholeBytes;
     this.#count();
+  }
+
+  /** Reserves memory or queues for it, so it must be called only if nothing else pauses the socket. */
+  mayRead(): boolean {
     if (this.#admittedSweeps >= 0) return true;
-    const { share } = this.#requests;
+    if (this.#leaveQueue !== null) return false;
+    const share = this.#shareFor("requests");
+    this.#requests.moveTo(share);
     // One connection takes at most half of what the others leave.
-    if (this.#leaveQueue !== null || (wholeBytes > limits.smallMessageBytes && wholeBytes >= share.free))
-      return false;
+    if (this.#wholeBytes > limits.smallMessageBytes && this.#wholeBytes >= share.free) return false;
     const { announcedBytes, pendingApiKey } = this.#frame;
     if (announcedBytes <= (pendingApiKey === apis.Produce.key ? limits.smallMessageBytes : smallControlBytes))
       return true;
@@ -82,7 +111,9 @@ export class ConnectionMemory {
     else {
       const { announcedBytes, pendingBytes } = this.#frame;
       const reserved =
-        this.#admittedSweeps < 2 ? Math.min(announcedBytes, Math.ceil(this.#requests.share.bytes / 2)) : 0;
+        this.#admittedSweeps < slowSweeps
+          ? Math.min(announcedBytes, Math.ceil(this.#requests.share.bytes / 2))
+          : 0;
       this.#requests.set(this.#wholeBytes + Math.max(reserved, pendingBytes));
     }
   }
@@ -95,16 +126,19 @@ export class ConnectionMemory {
     const isReceiving = this.#admittedSweeps >= 0;
     if (isReceiving) this.#admittedSweeps++;
     this.#count();
-    const isUnread = this.#sending.hasStalled(this.responses.bytes > 0, sentBytes);
-    const isUnsent = this.#receiving.hasStalled(isReceiving && !isPaused, this.#frame.pendingBytes);
-    const isHoldingUp = ({ bytes, share }: MemoryHold): boolean => bytes > 0 && share.isShort;
-    if (isUnread && (isHoldingUp(this.responses) || isHoldingUp(this.#requests)))
-      return "reading its responses";
-    return isUnsent && isHoldingUp(this.#requests) ? "sending its request" : null;
+    const isSending = this.responses.bytes > 0;
+    this.#unsentSweeps = isSending ? this.#unsentSweeps + 1 : 0;
+    const isSlow = Math.max(this.#admittedSweeps, this.#unsentSweeps) >= slowSweeps;
+    this.#slowSweepsLeft = isSlow ? slowForSweeps : Math.max(0, this.#slowSweepsLeft - 1);
+    const unread = this.#sending.stalledFor(isSending, sentBytes);
+    const unsent = this.#receiving.stalledFor(isReceiving && !isPaused, this.#frame.pendingBytes);
+    if (holdsUp(this.responses, unread) || holdsUp(this.#requests, unread)) return "reading its responses";
+    return holdsUp(this.#requests, unsent) ? "sending its request" : null;
   }
 
   /** The client has taken a whole response. */
   responseSent(): void {
+    this.#unsentSweeps = 0;
     this.#sending.reset();
   }
 
@@ -113,6 +147,10 @@ export class ConnectionMemory {
     this.responses.close();
     this.#requests.close();
   }
+}
+
+function holdsUp({ bytes, share }: MemoryHold, sweeps: number): boolean {
+  return bytes > 0 && share.isShort && sweeps >= stalledSweeps[share.waiting > 0 ? "waitedFor" : "short"];
 }
 
 /** Counts sweeps and not time, so that a pause of the broker is not blamed on its clients. */
@@ -124,9 +162,9 @@ class Progress {
     this.#sweeps = 0;
   }
 
-  hasStalled(isExpected: boolean, bytes: number): boolean {
+  stalledFor(isExpected: boolean, bytes: number): number {
     if (!isExpected || bytes - this.#bytes >= progressBytes) this.reset();
     if (this.#sweeps === 0) this.#bytes = bytes;
-    return this.#sweeps++ >= stalledSweeps;
+    return this.#sweeps++;
   }
 }

@@ -73,6 +73,8 @@ interface StartedRequest {
   /** One of `appendingApis`; null: later requests wait for this response. */
   readonly appendingApi: number | null;
   readonly bytes: number;
+  /** False once a Produce has appended its records. */
+  holdsMemory: boolean;
   /**
    * Undefined: not known yet. Empty: the client expects none. "close": the connection closes once all earlier
    * responses are sent.
@@ -86,7 +88,7 @@ interface StartedRequest {
 
 /** A request that reaches no handler. Later ones wait for its response. */
 function exclusiveRequest(bytes: number): StartedRequest {
-  return { appendingApi: null, bytes, response: undefined, isLast: false, lent: null };
+  return { appendingApi: null, bytes, holdsMemory: false, response: undefined, isLast: false, lent: null };
 }
 
 interface HandlerCall {
@@ -193,6 +195,8 @@ export class KafkaConnection {
   /** Called periodically. Closes the connection if its client has stalled, and holds memory that is short. */
   sweep(): void {
     if (this.#hasClientLeft) return;
+    // A Produce may have appended its records since it started.
+    if (this.#started.length > 0) this.#applyBackPressure();
     const sentBytes = this.#writtenBytes - (this.socket.unsentBytes?.() ?? this.socket.pendingBytes());
     const stopped = this.#memory.sweep({ sentBytes, isPaused: this.#isPaused });
     if (stopped === null) return;
@@ -286,11 +290,13 @@ export class KafkaConnection {
     const started: StartedRequest = {
       appendingApi: appendingApis.includes(apiKey) ? apiKey : null,
       bytes: frame.length,
+      // A JoinGroup or Fetch may wait for minutes, even for the requests of others, so it is not counted.
+      holdsMemory: appendingApis.includes(apiKey),
       response: undefined,
       isLast: false,
       lent:
         apiKey === apis.Fetch.key
-          ? new LentBuffers(this.#context.responseBuffers, this.#memory.responses)
+          ? new LentBuffers(this.#context.responseBuffers, this.#memory.beginFetch())
           : null,
     };
     this.#started.push(started);
@@ -336,6 +342,7 @@ export class KafkaConnection {
       listenerName: this.#listenerName,
       apiVersion: head.apiVersion,
       signal: this.#signal,
+      request: started,
       responseBuffers: started.lent ?? undefined,
       quota: quota ?? undefined,
       turns: this.#turns,
@@ -467,17 +474,18 @@ export class KafkaConnection {
 
   #applyBackPressure(): void {
     if (this.#isClosed) return;
-    // A JoinGroup or Fetch may wait for minutes, even for the requests of others, so it must hold no budget.
-    const first = this.#started[0];
+    let heldBytes = this.#bytes;
+    for (const { holdsMemory, bytes } of this.#started) if (!holdsMemory) heldBytes -= bytes;
+    this.#memory.update(heldBytes);
     const isFull =
-      !this.#memory.update(this.#bytes - (first?.appendingApi === null ? first.bytes : 0)) ||
       this.#isDraining ||
       this.#isBlocked ||
       this.#throttle.isActive ||
       this.#turns.isWaiting ||
       (this.#waiting.length > 0 && this.#session.loginFrameBytesMax !== null) ||
       this.#started.length + this.#waiting.length >= limits.requestsInFlightPerConnectionMax ||
-      this.#bytes >= limits.requestBytesInFlightPerConnectionMax;
+      this.#bytes >= limits.requestBytesInFlightPerConnectionMax ||
+      !this.#memory.mayRead();
     if (this.#hasClientLeft || isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (isFull) this.socket.pause();

@@ -8,7 +8,7 @@
 // Invariants: a buffer returns to the pool once, after its last reader. A buffer that is never given back is
 // garbage collected.
 import { limits } from "../../base/limits.ts";
-import type { MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
+import type { MemoryBudget, MemoryHold, MemoryShare } from "../../base/memory-budget.ts";
 import type { ResponseBuffers } from "../../proto/broker-api.ts";
 
 const marginBytes = limits.responseMarginBytes;
@@ -58,6 +58,10 @@ export class LentBuffers implements ResponseBuffers {
   constructor(pool: ResponseBufferPool, memory: MemoryHold) {
     this.#pool = pool;
     this.#memory = memory;
+  }
+
+  get share(): MemoryShare {
+    return this.#memory.share;
   }
 
   get isUsed(): boolean {
