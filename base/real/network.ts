@@ -4,6 +4,7 @@ import { createServer, Socket as NodeSocket, type OnReadOpts, connect as tcpConn
 import { limits } from "../limits.ts";
 import type { Address, ConnectOptions, Listener, ListenOptions, Network, Socket } from "../ports/network.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../timers.ts";
+import { SlicedWriter } from "./sliced-writer.ts";
 import { ignoreErrors, PlainSocket, RealSocket, remoteOf, streamedSocket } from "./socket.ts";
 import { TlsAcceptor } from "./tls/accept.ts";
 import { connectTls } from "./tls/connect.ts";
@@ -41,7 +42,8 @@ async function listen(options: ListenOptions): Promise<Listener> {
       options.onConnection(acceptedSocket(node, remote, receiveSlab()));
     } else {
       acceptor.accept(node, {
-        onSecure: (secure, subject) => options.onConnection(streamedSocket(secure, remote, subject)),
+        onSecure: (secure, subject) =>
+          options.onConnection(streamedSocket(secure, remote, subject, new SlicedWriter(secure))),
         onFailure: (reason, isSilent) => options.onHandshakeFailure?.(remote, reason, isSilent),
       });
     }

@@ -3,33 +3,31 @@ import type { Socket as NodeSocket } from "node:net";
 import { assert } from "../assert.ts";
 import { limits } from "../limits.ts";
 import type { Address, Socket, SocketEvents } from "../ports/network.ts";
+import type { SlicedWriter } from "./sliced-writer.ts";
 
 // An import of node:fs would also load its promises and streams, which slows down the client's start.
 const { writeSync } = process.getBuiltinModule("node:fs");
-
-interface WriteQueue {
-  readonly writeQueueSize?: number;
-  readonly _parent?: WriteQueue;
-}
 
 export class RealSocket implements Socket {
   readonly remote: Address;
   readonly peerSubject: string | null | undefined;
   protected readonly node: NodeSocket;
+  private readonly output: NodeSocket | SlicedWriter;
   private events: SocketEvents | null = null;
   private error: Error | null = null;
   private needsDrain = false;
   private isDestroyed = false;
   private isClosed = false;
 
-  constructor(node: NodeSocket, remote: Address, peerSubject?: string | null) {
+  constructor(node: NodeSocket, remote: Address, peerSubject?: string | null, writer?: SlicedWriter) {
     this.peerSubject = peerSubject;
     this.node = node;
+    this.output = writer ?? node;
     this.remote = remote;
     node.on("error", (error) => {
       this.error ??= error;
     });
-    node.on("drain", () => this.drained());
+    this.output.on("drain", () => this.drained());
     node.on("close", () => this.closed());
   }
 
@@ -52,8 +50,8 @@ export class RealSocket implements Socket {
   }
 
   write(chunks: readonly Uint8Array[], sent?: () => void): boolean {
-    const { node } = this;
-    if (!node.writable || this.isDestroyed) {
+    const { node, output } = this;
+    if (!node.writable || !output.writable || this.isDestroyed) {
       sent?.();
       return true;
     }
@@ -61,27 +59,28 @@ export class RealSocket implements Socket {
     if (last === 0) {
       this.writeOne(chunks[0]!, sent);
     } else {
-      node.cork();
-      for (let at = 0; at <= last; at++) node.write(chunks[at]!, at === last ? sent : undefined);
-      node.uncork();
+      output.cork();
+      for (let at = 0; at <= last; at++) output.write(chunks[at]!, at === last ? sent : undefined);
+      output.uncork();
     }
-    if (node.writableLength <= limits.socketHighWaterBytes) return true;
+    if (output.writableLength <= limits.socketHighWaterBytes) return true;
     this.needsDrain = true;
     return false;
   }
 
   protected writeOne(chunk: Uint8Array, sent: (() => void) | undefined): void {
-    this.node.write(chunk, sent);
+    this.output.write(chunk, sent);
   }
 
   pendingBytes(): number {
-    return this.node.writableLength;
+    return this.output.writableLength;
   }
 
-  /** Only libuv knows how much of a write is left. With TLS, the TCP handle is the parent. */
   unsentBytes(): number {
-    const handle = (this.node as unknown as { _handle: WriteQueue | null })._handle;
-    return (handle?._parent ?? handle)?.writeQueueSize ?? this.pendingBytes();
+    if ("takenBytes" in this.output) return this.pendingBytes() - this.output.takenBytes;
+    // Only libuv knows how much of a write is left.
+    const handle = (this.node as unknown as { _handle: { writeQueueSize?: number } | null })._handle;
+    return handle?.writeQueueSize ?? this.pendingBytes();
   }
 
   pause(): void {
@@ -93,7 +92,7 @@ export class RealSocket implements Socket {
   }
 
   end(): void {
-    this.node.end();
+    this.output.end();
   }
 
   destroy(): void {
@@ -142,8 +141,13 @@ export class PlainSocket extends RealSocket {
 }
 
 /** For a socket that receives into buffers of its own. */
-export function streamedSocket(node: NodeSocket, remote: Address, peerSubject?: string | null): RealSocket {
-  const socket = new RealSocket(node, remote, peerSubject);
+export function streamedSocket(
+  node: NodeSocket,
+  remote: Address,
+  peerSubject?: string | null,
+  writer?: SlicedWriter,
+): RealSocket {
+  const socket = new RealSocket(node, remote, peerSubject, writer);
   node.on("data", (chunk: Buffer) => socket.deliver(chunk));
   // Adding a data listener resumes the stream, which has to wait for `start`.
   node.pause();
