@@ -92,7 +92,10 @@ describe("damaged bytes", () => {
     await load.stop();
     await waitForRecoveryPoint(running, follower, load.acknowledged.size);
     await running.cluster.kill(follower);
-    damage(segmentsOf(folderOf(running, follower, 0)).at(-1)!);
+    const folder = folderOf(running, follower, 0);
+    damage(segmentsOf(folder).at(-1)!);
+    // Recovery reads nothing before a resume point, and whether there is one yet depends on the timing.
+    for (const name of readdirSync(folder)) if (name.endsWith(".resume")) rmSync(join(folder, name));
     running.cluster.startBroker(follower);
     await running.cluster.ready({ timeoutMs: 60_000, only: follower });
     await inSync(running.admin, topic, 3);
