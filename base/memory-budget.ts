@@ -12,7 +12,7 @@ const shares = {
   requests: 4,
   /** Responses that the kernel has not accepted yet. */
   responses: 6,
-  /** The requests and responses of clients that take seconds to transfer one. */
+  /** The requests and responses of clients that take seconds for a transfer, or fetch huge batches. */
   slowClients: 3,
   /** Records that followers have not acknowledged yet. */
   replication: 4,

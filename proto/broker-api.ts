@@ -91,6 +91,8 @@ export interface Rights {
 export interface ResponseBuffers {
   /** The part of the memory budget that the response draws on. */
   readonly share: MemoryShare;
+  /** Changes `share`, also for the connection's next responses. Returns the bytes that it holds. */
+  moveToSlowClients(): number;
   /** A buffer whose content is kept until the response was sent, or until `giveAllBack`. */
   lend(): Uint8Array;
   giveAllBack(): void;

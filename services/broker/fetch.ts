@@ -213,7 +213,8 @@ function readPartitions(
 ): FetchedPartitions {
   const reader = new Reader(deps, request, context, options);
   const responses = reader.readAll();
-  const { lacksMemory, replicas, hints, loading, progress } = reader;
+  const { replicas, hints, loading, progress } = reader;
+  const lacksMemory = reader.lacksMemory || !options.room.mayKeep();
   // A request without partitions has nothing to wait for.
   const isEnough = (reader.isEnough && !reader.looksLikeGap) || replicas.length === 0;
   return { responses, isEnough, lacksMemory, replicas, hints, loading, progress };
@@ -224,7 +225,6 @@ class Reader {
   readonly hints: LeaderHints;
   readonly loading: Promise<void>[] = [];
   readonly progress: PartitionProgress[] = [];
-  lacksMemory = false;
   readonly #deps: BrokerDeps;
   readonly #request: FetchRequest;
   readonly #options: ReadingOptions;
@@ -244,6 +244,7 @@ class Reader {
   /** What counts towards `#bytesWanted`. */
   #bytesCounted = 0;
   #mustRespond = false;
+  #isCutShort = false;
 
   constructor(deps: BrokerDeps, request: FetchRequest, context: RequestContext, options: ReadingOptions) {
     this.#deps = deps;
@@ -265,8 +266,15 @@ class Reader {
     this.hints = new LeaderHints(deps.metadata.image, context.listenerName);
   }
 
+  /** Nothing is free, and even the first batch is too large to be sent regardless. */
+  get lacksMemory(): boolean {
+    return this.#isExhausted && this.#isCutShort && this.#bytes === 0;
+  }
+
   get isEnough(): boolean {
-    return this.#mustRespond || this.#bytesCounted >= this.#bytesWanted;
+    return (
+      this.#mustRespond || (this.#isCutShort && this.#bytes > 0) || this.#bytesCounted >= this.#bytesWanted
+    );
   }
 
   /** Records are still loading, but a response with neither records nor errors suggests that none exist. */
@@ -397,7 +405,7 @@ class Reader {
     ) {
       // What is left is less than a batch. Offering it to each further partition would cost a read each.
       this.#bytesLeft = 0;
-      this.lacksMemory = this.#isExhausted;
+      this.#isCutShort = true;
     }
     return {
       partitionIndex: requested.partition,

@@ -1,11 +1,15 @@
 // test: fetches and produce requests when the memory budget is short.
 import { expect, it } from "vitest";
+import { MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
 import { fetchRequest, fixture, produceRequest, values } from "../../test/broker/broker-fixture.ts";
+import { Cancellation } from "../kafka/cancellation.ts";
+import { LentBuffers, ResponseBufferPool } from "../kafka/lent-buffers.ts";
+import { ResponseSpace } from "./response-space.ts";
 
-/** Responses have 384 KiB, and the log has twenty batches of 20 kB and a small one. */
-async function backlog() {
+/** Responses have 384 KiB, and the log has twenty large batches and a small one. */
+async function backlog(batchBytes = 20_000) {
   const made = await fixture({ overrides: [`ottla.memory.budget.bytes=${2 ** 21}`] });
-  for (const value of [...new Array<string>(20).fill("x".repeat(20_000)), "last"])
+  for (const value of [...new Array<string>(20).fill("x".repeat(batchBytes)), "last"])
     await made.run(made.leader.produce(produceRequest(-1, value), made.context()));
   const fetch = (options = {}) => made.leader.fetch(fetchRequest(options), made.context());
   return { made, fetch, share: made.leader.memory!.of.responses };
@@ -21,8 +25,8 @@ it("responses shrink with the free memory, down to one batch, despite fetch.min.
   expect(counts).toEqual([4, 2, 1]);
 });
 
-it("without free memory, a consumer that keeps up is served, and the others take turns", async () => {
-  const { made, fetch, share } = await backlog();
+it("without free memory, a consumer that keeps up is served, and large batches take turns", async () => {
+  const { made, fetch, share } = await backlog(70_000);
   share.add(share.bytes);
   const served: number[][] = [];
   const waiting = [5, 0, 9].map(async (offset) =>
@@ -35,6 +39,42 @@ it("without free memory, a consumer that keeps up is served, and the others take
   await made.run(Promise.all(waiting));
   expect(served.join(" ")).toBe("5,1 0,1 9,1");
   expect(share.free).toBe(1);
+});
+
+it("without free memory, a backlog of small batches is still served", async () => {
+  const { made, fetch, share } = await backlog();
+  share.add(share.bytes);
+  expect(values(await made.run(fetch({ minBytes: 500_000, maxWaitMs: 60_000 }), 100))).toHaveLength(1);
+});
+
+it("batches of several megabytes take turns in the slow clients' share", async () => {
+  const memory = new MemoryBudget(32_000_000);
+  const { responses, slowClients } = memory.of;
+  const served: LentBuffers[] = [];
+  const fetch = async (): Promise<void> => {
+    const hold = new MemoryHold(responses);
+    const buffers = new LentBuffers(new ResponseBufferPool(memory), hold, () => hold.moveTo(slowClients));
+    const room = new ResponseSpace(buffers, responses);
+    const read = (): boolean => {
+      room.allowance();
+      room.take(new Uint8Array(4_000_000));
+      const isKept = room.mayKeep();
+      room.endTurn();
+      return isKept;
+    };
+    while (!read()) {
+      room.clear();
+      await room.awaitTurn(new Cancellation());
+    }
+    served.push(buffers);
+  };
+  const fetches = [fetch(), fetch(), fetch()];
+  for (const [at, done] of fetches.entries()) {
+    await done;
+    expect([slowClients.used, slowClients.waiting, responses.used]).toEqual([4_000_000, 2 - at, 0]);
+    served[at]!.giveAllBack();
+  }
+  expect(slowClients.used).toBe(0);
 });
 
 it("no partition starves, although the client always lists them in the same order", async () => {

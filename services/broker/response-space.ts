@@ -2,24 +2,31 @@
 //
 // A response may take a quarter of an empty share, but only a 128th of one that is half full, and soon no
 // more than a batch. A few large responses thus leave room for hundreds of small ones. Once nothing is free,
-// consumers that keep up still get their few records at once, and those that are behind take turns. They wait
-// rather than get an empty response, which a client may take for a gap.
+// small batches are still sent at once, and fetches of larger ones take turns. They wait rather than get an
+// empty response, which a client may take for a gap.
 import { limits } from "../../base/limits.ts";
 import type { MemoryShare } from "../../base/memory-budget.ts";
 import type { CancelSignal, ResponseBuffers } from "../../proto/broker-api.ts";
 
 export class ResponseSpace {
   readonly #buffers: ResponseBuffers | undefined;
-  readonly #share: MemoryShare;
+  readonly #defaultShare: MemoryShare;
+  /** What the response may take before it counts as oversized. */
+  #bytesLeft = 0;
   #buffer: Uint8Array | null = null;
   #used = 0;
-  #hasTurn = false;
+  /** The share in which this response has its turn. */
+  #turn: MemoryShare | null = null;
   #usesPool = true;
 
   /** `share` is for callers that lend no buffers. */
   constructor(buffers: ResponseBuffers | undefined, share: MemoryShare) {
     this.#buffers = buffers;
-    this.#share = buffers?.share ?? share;
+    this.#defaultShare = share;
+  }
+
+  get #share(): MemoryShare {
+    return this.#buffers?.share ?? this.#defaultShare;
   }
 
   /** Called before the partitions are read. `isExhausted`: a read that needs more must wait for its turn. */
@@ -28,16 +35,29 @@ export class ResponseSpace {
     // A pooled buffer counts in full, however little of it is used.
     this.#usesPool = !isShort;
     const least = Math.min(limits.smallMessageBytes, bytes / 16);
-    const most = (bytes / 4) * (free / bytes) ** 5;
-    return { bytes: Math.floor(Math.max(least, most)), isExhausted: free <= 0 && !this.#hasTurn };
+    const allowed = Math.floor(Math.max(least, (bytes / 4) * (free / bytes) ** 5));
+    this.#bytesLeft = allowed + limits.responseBufferBytes;
+    return { bytes: allowed, isExhausted: free <= 0 && this.#turn === null };
+  }
+
+  /**
+   * Called after the partitions are read. A few batches of several megabytes could fill the share, so they
+   * move to that of the slow clients when it is short. False if the response must wait for its turn there.
+   */
+  mayKeep(): boolean {
+    const from = this.#share;
+    if (this.#bytesLeft >= 0 || !from.isShort || this.#buffers === undefined) return true;
+    const bytes = this.#buffers.moveToSlowClients();
+    return this.#share === from || this.#share.free + bytes > 0;
   }
 
   /** Resolves when it is this response's turn, or the client has gone. `endTurn` must follow the read. */
   async awaitTurn(signal: CancelSignal): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const admit = (): void => {
-      this.#hasTurn = true;
-      this.#share.add(limits.responseBufferBytes);
+      // The size of the response is not known yet, so nobody else is admitted until it has been read.
+      this.#turn = this.#share;
+      this.#turn.add(this.#turn.bytes);
       resolve();
     };
     const leaveQueue = this.#share.free > 0 ? null : this.#share.wait(admit);
@@ -49,9 +69,9 @@ export class ResponseSpace {
   }
 
   endTurn(): void {
-    if (!this.#hasTurn) return;
-    this.#hasTurn = false;
-    this.#share.add(-limits.responseBufferBytes);
+    const share = this.#turn;
+    this.#turn = null;
+    share?.add(-share.bytes);
   }
 
   /**
@@ -68,6 +88,7 @@ export class ResponseSpace {
 
   /** Keeps `bytes`, which are the start of `free` or have a buffer of their own. */
   take(bytes: Uint8Array): void {
+    this.#bytesLeft -= bytes.length;
     if (bytes.buffer === this.#buffer?.buffer)
       this.#used = bytes.byteOffset - this.#buffer.byteOffset + bytes.length;
     else if (bytes.length > 0) this.#buffers?.count(bytes.buffer.byteLength);

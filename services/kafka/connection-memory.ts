@@ -64,6 +64,11 @@ export class ConnectionMemory {
     return this.responses;
   }
 
+  readonly slowDown = (): void => {
+    this.#slowSweepsLeft = slowForSweeps;
+    this.beginFetch();
+  };
+
   #shareFor(use: "requests" | "responses"): MemoryShare {
     return this.#budget.of[this.#slowSweepsLeft > 0 ? "slowClients" : use];
   }

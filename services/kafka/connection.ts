@@ -296,7 +296,7 @@ export class KafkaConnection {
       isLast: false,
       lent:
         apiKey === apis.Fetch.key
-          ? new LentBuffers(this.#context.responseBuffers, this.#memory.beginFetch())
+          ? new LentBuffers(this.#context.responseBuffers, this.#memory.beginFetch(), this.#memory.slowDown)
           : null,
     };
     this.#started.push(started);

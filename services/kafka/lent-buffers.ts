@@ -50,18 +50,25 @@ export class ResponseBufferPool {
 export class LentBuffers implements ResponseBuffers {
   readonly #pool: ResponseBufferPool;
   readonly #memory: MemoryHold;
+  readonly #slowDown: () => void;
   #bytes = 0;
   #lent: Buffer[] | null = null;
   #held: { own: Uint8Array | null; onFree: () => void }[] | null = null;
 
-  /** `memory` is what the responses of the connection hold. */
-  constructor(pool: ResponseBufferPool, memory: MemoryHold) {
+  /** `memory` is what the responses of the connection hold, and `slowDown` moves it. */
+  constructor(pool: ResponseBufferPool, memory: MemoryHold, slowDown: () => void = () => {}) {
+    this.#slowDown = slowDown;
     this.#pool = pool;
     this.#memory = memory;
   }
 
   get share(): MemoryShare {
     return this.#memory.share;
+  }
+
+  moveToSlowClients(): number {
+    this.#slowDown();
+    return this.#memory.bytes;
   }
 
   get isUsed(): boolean {
