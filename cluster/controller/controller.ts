@@ -26,7 +26,7 @@ import { ProposalQueue } from "../machine/proposal-queue.ts";
 import { MachineRuntime } from "../machine/runtime.ts";
 import type { Journal, JournalEvents, MachineSnapshot } from "../machine/state-machine.ts";
 import { asSteps, type Steps } from "../machine/steps.ts";
-import type { MetadataDelta, MetadataImage } from "../metadata/image.ts";
+import type { BrokerImage, MetadataDelta, MetadataImage } from "../metadata/image.ts";
 import { metadataMachine } from "../metadata/metadata-machine.ts";
 import { knownVersions, metadataVersionOf } from "../metadata/metadata-version.ts";
 import type { MetadataRecord, NewRecord } from "../metadata/records.ts";
@@ -177,7 +177,7 @@ export class Controller {
 
   /**
    * This node hands over and stops, so it leaves silent brokers to its successor. They may already be taking
-   * part in the election, during which they send no heartbeats.
+   * part in the election, during which they send no heartbeats. Those that have shut down are still fenced.
    */
   beginHandover(): void {
     this.#isHandingOver = true;
@@ -389,14 +389,17 @@ export class Controller {
 
   #fenceExpired(): void {
     const image = this.#runtime.speculative;
-    if (image === null || this.#isHandingOver || this.#options.mayBeUnreachable()) return;
-    if (this.#sessions.expired(image).length > 0)
-      void this.#proposeOwn("fencing", (now) => this.#decideFencing(now));
+    if (image === null || this.#options.mayBeUnreachable()) return;
+    if (this.#expired(image).length > 0) void this.#proposeOwn("fencing", (now) => this.#decideFencing(now));
+  }
+
+  #expired(image: MetadataImage): BrokerImage[] {
+    return this.#sessions.expired(image).filter((one) => !this.#isHandingOver || one.inControlledShutdown);
   }
 
   *#decideFencing(image: MetadataImage): Steps<ControllerDecision<boolean>> {
     const { settings, onEvent } = this.#options;
-    const expired = this.#sessions.expired(image);
+    const expired = this.#expired(image);
     if (expired.length === 0) return { records: [], reply: true };
     for (const { id } of expired) onEvent({ kind: "session-expired", detail: { broker: id } });
     // A broker that returns during these steps must also apply its fencing before it is unfenced.
