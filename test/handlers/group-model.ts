@@ -102,7 +102,8 @@ export class GroupModel {
     for (const id of this.deadLetters) {
       // A pipeline's dead letter is aborted with its transaction, and the record may then succeed.
       const found = [...letters.filter((entry) => entry.id === id), ...this.#results(id)];
-      const isOwed = owed.some((entry) => entry.id === id && !this.filtered.has(entry));
+      const hasSucceeded = (entry: Entry): boolean => isTransactional(this.plan) && this.filtered.has(entry);
+      const isOwed = owed.some((entry) => entry.id === id && !hasSucceeded(entry));
       if (isOwed && !found.some(({ status }) => status === "committed"))
         missing.push(`the dead letter of ${id}`);
     }
