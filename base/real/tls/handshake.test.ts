@@ -1,12 +1,13 @@
 // test: TLS connections of the real network, and what each end reports when they fail.
 import { once } from "node:events";
 import { type AddressInfo, createServer, connect as tcpConnect } from "node:net";
-import { connect as tlsConnect } from "node:tls";
+import { TLSSocket, connect as tlsConnect } from "node:tls";
 import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { ListenOptions, Socket } from "../../ports/network.ts";
 import type { ClientTls, ServerTls, TlsSource } from "../../ports/tls.ts";
 import { startsLikeTls, TlsError } from "../../tls-error.ts";
 import { realNetwork } from "../network.ts";
+import { sliceBytes } from "../sliced-writer.ts";
 import { createAuthority, issueCertificate, type KeyPair } from "./authority.ts";
 import { loadTlsSource } from "./source.ts";
 
@@ -77,6 +78,18 @@ function expectTlsError(error: unknown, kind: TlsError["kind"], message: RegExp)
   expect(error).toBeInstanceOf(TlsError);
   expect(error).toMatchObject({ kind, message: expect.stringMatching(message) });
 }
+
+it("encrypts a listener's large write a slice at a time", async () => {
+  const write = vi.spyOn(TLSSocket.prototype, "write");
+  onTestFinished(() => write.mockRestore());
+  const { port, accepted } = await echoServer();
+  const client = tlsConnect({ host, port, ca: ca.certificate });
+  const socket = await vi.waitUntil(() => accepted[0], { timeout: 10_000, interval: 5 });
+  socket.write([Buffer.alloc(8 * sliceBytes)]);
+  socket.end();
+  expect(Buffer.concat(await client.toArray()).length).toBe(8 * sliceBytes);
+  expect(write.mock.calls.map(([chunk]) => chunk.length)).toEqual(Array(8).fill(sliceBytes));
+});
 
 describe.each(["TLSv1.2", "TLSv1.3"])("%s", (version) => {
   const protocols = [version];
