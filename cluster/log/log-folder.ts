@@ -472,6 +472,7 @@ export class LogFolder {
   writeResumePoints(points: readonly ResumePoint[]): void {
     for (const point of points) {
       const file = writeResumePoint(this.env, this.path, point);
+      this.#snapshots.addResumePoint(point.end);
       file
         ?.sync()
         .finally(() => file.close())

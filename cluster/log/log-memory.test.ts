@@ -1,5 +1,5 @@
-// test: what logs take from the memory budget: appends that wait for a slow disk, and transaction indexes.
-import { expect, it } from "vitest";
+// test: what a log costs as it grows: its part of the memory budget, and the work of a roll.
+import { expect, it, vi } from "vitest";
 import { MemoryBudget } from "../../base/memory-budget.ts";
 import { realCodecs as codecs } from "../../base/real/codecs.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
@@ -43,4 +43,22 @@ it("the transaction indexes of closed segments stay within their share", async (
   expect([indexes.used > 0, indexes.free >= 0]).toEqual([true, true]);
   directory.deleteLog(key);
   expect(indexes.used).toBe(0);
+});
+
+it("snapshots delete their predecessors without listing the segments", async () => {
+  const { world, log, append } = await fixture();
+  const { disk } = log.folder.env;
+  const list = vi.spyOn(disk, "list");
+  for (let round = 0; round < 50; round++) {
+    append(buildBatch({ codecs, records }));
+    if (round % 2 === 0) log.snapshot();
+    else log.tryRoll();
+    await world.run(log.syncNow());
+    await world.runFor(1_000);
+    if (round === 0) list.mockClear();
+  }
+  expect(list).not.toHaveBeenCalled();
+  const offsetsOf = (suffix: string) =>
+    disk.list(log.folder.path).flatMap((name) => (name.endsWith(suffix) ? [Number.parseInt(name, 10)] : []));
+  expect([offsetsOf(".snapshot"), offsetsOf(".resume")]).toEqual([[48, 49, 50], [49]]);
 });

@@ -172,6 +172,12 @@ export interface ProducersUpTo {
   end: number;
 }
 
+/** A snapshot, or its resume point. */
+interface SnapshotFile {
+  readonly offset: number;
+  readonly isSnapshot: boolean;
+}
+
 /**
  * Files that hold the producer state up to an offset. If one is missing or damaged, more batches are read
  * instead.
@@ -182,6 +188,8 @@ export class ProducerSnapshots {
   readonly #env: Pick<Env, "clock" | "codecs" | "disk">;
   readonly #folder: string;
   readonly #deletion: FileDeletion;
+  /** The files that the last `write` kept. Listing the folder each time would get slower with each segment. */
+  #kept: SnapshotFile[] | null = null;
 
   constructor(env: Pick<Env, "clock" | "codecs" | "disk">, folder: string, deletion: FileDeletion) {
     this.#env = env;
@@ -196,28 +204,37 @@ export class ProducerSnapshots {
   write(producers: ProducerState, active: Segment, recoveryPoint: number): DiskFile | null {
     const { disk, codecs } = this.#env;
     const bytes = snapshotBytes(producers, (part) => codecs.crc32c(part));
-    const file = writeNewFile(disk, this.#pathOf(active.end), bytes);
+    const written = { offset: active.end, isSnapshot: true };
+    const file = writeNewFile(disk, this.#pathOf(written), bytes);
     if (file === null) return null;
     this.lastBytes = bytes.length;
-    const files = this.#files();
+    const files = this.#kept ?? this.#files();
+    if (!files.some(({ offset, isSnapshot }) => isSnapshot && offset === active.end)) files.push(written);
     const offsets = files.filter(({ isSnapshot }) => isSnapshot).map((one) => one.offset);
     const kept = new Set([active.baseOffset, ...offsets.slice(-snapshotsMax)]);
     kept.add(offsets.findLast((one) => one <= recoveryPoint) ?? -1);
-    for (const old of files) if (!kept.has(old.offset)) this.#deletion.deleteObsolete(old.path);
+    for (const old of files) if (!kept.has(old.offset)) this.#deletion.deleteObsolete(this.#pathOf(old));
+    this.#kept = files.filter(({ offset }) => kept.has(offset));
     return file;
   }
 
+  /** The resume point at this offset is then deleted with its snapshot. */
+  addResumePoint(offset: number): void {
+    this.#kept?.push({ offset, isSnapshot: false });
+  }
+
   remove(isRemoved: (offset: number) => boolean): void {
-    for (const { offset, path } of this.#files()) if (isRemoved(offset)) this.#env.disk.remove(path);
+    this.#kept = null;
+    for (const file of this.#files()) if (isRemoved(file.offset)) this.#env.disk.remove(this.#pathOf(file));
   }
 
   /** The newest intact snapshot up to `endMax`, or else the state of a log that begins at `start`. */
   newest(start: number, endMax: number): ProducersUpTo {
     const { disk, codecs, clock } = this.#env;
-    for (const { offset, path, isSnapshot } of this.#files().reverse()) {
-      const bytes = isSnapshot && offset <= endMax ? readWholeFile(disk, path) : null;
+    for (const file of this.#files().reverse()) {
+      const bytes = file.isSnapshot && file.offset <= endMax ? readWholeFile(disk, this.#pathOf(file)) : null;
       const producers = bytes && parseSnapshot(bytes, clock.wallMs(), (part) => codecs.crc32c(part));
-      if (producers) return { producers, end: offset };
+      if (producers) return { producers, end: file.offset };
     }
     return { producers: new ProducerState(), end: start };
   }
@@ -248,18 +265,14 @@ export class ProducerSnapshots {
   }
 
   /** The snapshots and their resume points, by offset. */
-  #files(): { offset: number; path: string; isSnapshot: boolean }[] {
+  #files(): SnapshotFile[] {
     return this.#env.disk
       .list(this.#folder)
       .filter((name) => /^\d{20}\.(snapshot|resume)$/.test(name))
-      .map((name) => ({
-        offset: Number(name.slice(0, 20)),
-        path: `${this.#folder}/${name}`,
-        isSnapshot: !name.endsWith(resumeSuffix),
-      }));
+      .map((name) => ({ offset: Number(name.slice(0, 20)), isSnapshot: !name.endsWith(resumeSuffix) }));
   }
 
-  #pathOf(offset: number): string {
-    return `${this.#folder}/${paddedOffset(offset)}.snapshot`;
+  #pathOf({ offset, isSnapshot }: SnapshotFile): string {
+    return `${this.#folder}/${paddedOffset(offset)}${isSnapshot ? ".snapshot" : resumeSuffix}`;
   }
 }
