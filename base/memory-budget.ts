@@ -1,5 +1,6 @@
 // core: the memory that one broker may use for buffers and caches. Each use has a fixed share, so no use can
-// starve another or wait for it. Caches have no share: they borrow what the others leave unused.
+// starve another or wait for it. Caches have no share: they borrow what the others leave unused. Slow clients
+// borrow too, ahead of the caches, because it takes many of them at once to keep a network busy.
 //
 // A share is a target, not a wall. Its users check `free` before they begin something, and may always finish
 // it, so that a batch larger than the share still gets through.
@@ -12,8 +13,10 @@ const shares = {
   requests: 4,
   /** Responses that the kernel has not accepted yet. */
   responses: 6,
-  /** The requests and responses of clients that take seconds for a transfer, or fetch huge batches. */
-  slowClients: 3,
+  /** The requests of clients that take seconds for a transfer. */
+  slowSenders: 1,
+  /** The responses of such clients, and of those that fetch huge batches. */
+  slowReaders: 2,
   /** Records that followers have not acknowledged yet. */
   replication: 4,
   /** Appends that wait for a slow disk. */
@@ -31,6 +34,8 @@ const shares = {
 export type MemoryUse = keyof typeof shares;
 export const memoryUses = Object.keys(shares) as readonly MemoryUse[];
 
+const borrowers: readonly MemoryUse[] = ["slowSenders", "slowReaders"];
+
 /** One thread gains nothing from more, and the page cache puts the rest of the machine to better use. */
 export const defaultBudgetBytesMax = 512 * MiB;
 const defaultBudgetBytesMin = 16 * MiB;
@@ -46,7 +51,12 @@ export class MemoryBudget {
 
   constructor(bytes: number = defaultBudgetBytesMax) {
     this.bytes = bytes;
-    const entries = memoryUses.map((use) => [use, new MemoryShare(Math.floor((bytes * shares[use]) / 32))]);
+    // A loan cannot be recalled, so a quarter is kept back for uses that grow in the meantime.
+    const lendable = (): number => this.unused + this.of.caches.used - bytes / 4;
+    const entries = memoryUses.map((use) => [
+      use,
+      new MemoryShare(Math.floor((bytes * shares[use]) / 32), borrowers.includes(use) ? lendable : undefined),
+    ]);
     this.of = Object.fromEntries(entries);
   }
 
@@ -63,9 +73,11 @@ export class MemoryShare {
   #used = 0;
   /** In the order of their arrival. */
   readonly #waiters = new Set<() => void>();
+  readonly #lendable: () => number;
 
-  constructor(bytes: number) {
+  constructor(bytes: number, lendable = (): number => Number.NEGATIVE_INFINITY) {
     this.bytes = bytes;
+    this.#lendable = lendable;
   }
 
   get used(): number {
@@ -75,6 +87,11 @@ export class MemoryShare {
   /** Negative while the share is overdrawn. */
   get free(): number {
     return this.bytes - this.#used;
+  }
+
+  /** What is free, or can be borrowed. Users must `wait` unless it is positive. */
+  get available(): number {
+    return Math.max(this.free, this.#lendable());
   }
 
   /** True if more than half is in use. */
@@ -91,14 +108,14 @@ export class MemoryShare {
     this.#used += bytes;
     if (bytes >= 0 || this.#waiters.size === 0) return;
     for (const admit of this.#waiters) {
-      if (this.free <= 0) return;
+      if (this.available <= 0) return;
       this.#waiters.delete(admit);
       admit();
     }
   }
 
   /**
-   * For a caller that found nothing free. `admit` must take its memory before it returns, or all other
+   * For a caller that found nothing available. `admit` must take its memory before it returns, or all other
    * waiters are admitted too. The returned function gives up the place in the queue.
    */
   wait(admit: () => void): () => void {

@@ -92,7 +92,7 @@ export interface ResponseBuffers {
   /** The part of the memory budget that the response draws on. */
   readonly share: MemoryShare;
   /** Changes `share`, also for the connection's next responses. Returns the bytes that it holds. */
-  moveToSlowClients(): number;
+  moveToSlowReaders(): number;
   /** A buffer whose content is kept until the response was sent, or until `giveAllBack`. */
   lend(): Uint8Array;
   giveAllBack(): void;

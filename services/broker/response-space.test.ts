@@ -47,13 +47,15 @@ it("without free memory, a backlog of small batches is still served", async () =
   expect(values(await made.run(fetch({ minBytes: 500_000, maxWaitMs: 60_000 }), 100))).toHaveLength(1);
 });
 
-it("batches of several megabytes take turns in the slow clients' share", async () => {
+it("batches of several megabytes take turns in the slow readers' share", async () => {
   const memory = new MemoryBudget(32_000_000);
-  const { responses, slowClients } = memory.of;
+  const { responses, slowReaders, compaction } = memory.of;
+  // Nothing can be borrowed.
+  compaction.add(memory.bytes);
   const served: LentBuffers[] = [];
   const fetch = async (): Promise<void> => {
     const hold = new MemoryHold(responses);
-    const buffers = new LentBuffers(new ResponseBufferPool(memory), hold, () => hold.moveTo(slowClients));
+    const buffers = new LentBuffers(new ResponseBufferPool(memory), hold, () => hold.moveTo(slowReaders));
     const room = new ResponseSpace(buffers, responses);
     const read = (): boolean => {
       room.allowance();
@@ -71,10 +73,29 @@ it("batches of several megabytes take turns in the slow clients' share", async (
   const fetches = [fetch(), fetch(), fetch()];
   for (const [at, done] of fetches.entries()) {
     await done;
-    expect([slowClients.used, slowClients.waiting, responses.used]).toEqual([4_000_000, 2 - at, 0]);
+    expect([slowReaders.used, slowReaders.waiting, responses.used]).toEqual([4_000_000, 2 - at, 0]);
     served[at]!.giveAllBack();
   }
-  expect(slowClients.used).toBe(0);
+  expect(slowReaders.used).toBe(0);
+});
+
+it("slow readers borrow for whole batches, but their responses do not grow", () => {
+  const memory = new MemoryBudget(32_000_000);
+  const { slowReaders, caches } = memory.of;
+  const room = new ResponseSpace(undefined, slowReaders);
+  caches.add(8_000_000);
+  slowReaders.add(23_000_000);
+  expect(room.allowance()).toEqual({ bytes: 65_536, isExhausted: false });
+  slowReaders.add(1_000_000);
+  expect(room.allowance().isExhausted).toBe(true);
+});
+
+it("a fetch that stops before a large batch does not keep the bytes that it read beyond", async () => {
+  const { made } = await backlog(70_000);
+  await made.run(made.leader.produce(produceRequest(-1, "x".repeat(500_000)), made.context()));
+  const { responses } = await made.run(made.leader.fetch(fetchRequest({ offset: 20 }), made.context()));
+  const { length, buffer } = responses[0]!.partitions[0]!.records!;
+  expect([length > 0, buffer.byteLength <= Buffer.poolSize]).toEqual([true, true]);
 });
 
 it("no partition starves, although the client always lists them in the same order", async () => {

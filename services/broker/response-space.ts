@@ -31,36 +31,36 @@ export class ResponseSpace {
 
   /** Called before the partitions are read. `isExhausted`: a read that needs more must wait for its turn. */
   allowance(): { bytes: number; isExhausted: boolean } {
-    const { free, bytes, isShort } = this.#share;
+    const { free, available, bytes, isShort } = this.#share;
     // A pooled buffer counts in full, however little of it is used.
     this.#usesPool = !isShort;
     const least = Math.min(limits.smallMessageBytes, bytes / 16);
     const allowed = Math.floor(Math.max(least, (bytes / 4) * (free / bytes) ** 5));
     this.#bytesLeft = allowed + limits.responseBufferBytes;
-    return { bytes: allowed, isExhausted: free <= 0 && this.#turn === null };
+    return { bytes: allowed, isExhausted: available <= 0 && this.#turn === null };
   }
 
   /**
    * Called after the partitions are read. A few batches of several megabytes could fill the share, so they
-   * move to that of the slow clients when it is short. False if the response must wait for its turn there.
+   * move to that of the slow readers when it is short. False if the response must wait for its turn there.
    */
   mayKeep(): boolean {
     const from = this.#share;
     if (this.#bytesLeft >= 0 || !from.isShort || this.#buffers === undefined) return true;
-    const bytes = this.#buffers.moveToSlowClients();
-    return this.#share === from || this.#share.free + bytes > 0;
+    const bytes = this.#buffers.moveToSlowReaders();
+    return this.#share === from || this.#share.available + bytes > 0;
   }
 
   /** Resolves when it is this response's turn, or the client has gone. `endTurn` must follow the read. */
   async awaitTurn(signal: CancelSignal): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const admit = (): void => {
-      // The size of the response is not known yet, so nobody else is admitted until it has been read.
+      // The size of the response is not known yet, so it counts as a whole share until it has been read.
       this.#turn = this.#share;
       this.#turn.add(this.#turn.bytes);
       resolve();
     };
-    const leaveQueue = this.#share.free > 0 ? null : this.#share.wait(admit);
+    const leaveQueue = this.#share.available > 0 ? null : this.#share.wait(admit);
     if (leaveQueue === null) admit();
     const stopWatching = signal.onCancel(resolve);
     await promise;

@@ -78,7 +78,9 @@ it("clients that only announce large requests do not hold the budget", async () 
 });
 
 it("a sender that stalls is closed when others wait for memory, and a slow one is not", async () => {
-  const { world, broker, send, requests } = await fixture();
+  const { world, broker, send, requests, compaction } = await fixture();
+  // Nothing can be borrowed.
+  compaction.add(broker.memory.bytes);
   const frame = produce(1_000_000);
   const slow = await send(frame.subarray(0, 900_000));
   const stalled = await send(frame.subarray(0, 900_000));
@@ -106,7 +108,7 @@ it.each([
 });
 
 it("a client that was slow waits in a share of its own, until it has been fast for a minute", async () => {
-  const { world, broker, send, slowClients, responses } = await fixture();
+  const { world, broker, send, slowSenders, slowReaders, responses } = await fixture();
   broker.immediate = (name) => (name === "produce" ? defaultMessage(apis.Produce.response) : undefined);
   const frame = produce(400_000);
   const slow = await send(frame.subarray(0, 100_000));
@@ -114,18 +116,18 @@ it("a client that was slow waits in a share of its own, until it has been fast f
   slow.send(frame.subarray(100_000));
   await world.runFor(10);
 
-  slowClients.add(slowClients.bytes);
+  slowSenders.add(broker.memory.bytes);
   slow.send(frame.subarray(0, 10));
   const fast = await send(frame);
   slow.send(frame.subarray(10));
   await world.runFor(100);
-  expect([slow.frames.length, fast.frames.length, slowClients.waiting]).toEqual([1, 1, 1]);
-  slowClients.add(-slowClients.bytes);
+  expect([slow.frames.length, fast.frames.length, slowSenders.waiting]).toEqual([1, 1, 1]);
+  slowSenders.add(-broker.memory.bytes);
   await world.runFor(100);
   expect(slow.frames).toHaveLength(2);
 
   for (const [afterMs, share] of [
-    [0, slowClients],
+    [0, slowReaders],
     [61_000, responses],
   ] as const) {
     await world.runFor(afterMs);
@@ -137,8 +139,41 @@ it("a client that was slow waits in a share of its own, until it has been fast f
   }
 });
 
+it("a new connection's slow request makes way for fast ones", async () => {
+  const { world, broker, send, requests } = await fixture();
+  for (let n = 0; n < 2; n++) await send(produce(600_000).subarray(0, 550_000));
+  await send(produce(400_000));
+  expect(requests.waiting).toBe(1);
+  await runUntil(world, () => broker.calls.length === 1, 3_000);
+});
+
+it("slow senders borrow most of an idle budget, and slow readers cannot hold them up", async () => {
+  const { world, broker, send, slowSenders, slowReaders } = await fixture();
+  broker.immediate = () => defaultMessage(apis.Produce.response);
+  const frame = produce(400_000);
+  const clients: FrameClient[] = [];
+  const sendSlowly = async (): Promise<number> => {
+    for (const client of clients) client.send(frame.subarray(0, 10_000));
+    await world.runFor(2_500);
+    const admitted = clients.length - slowSenders.waiting;
+    for (const client of clients) client.send(frame.subarray(10_000));
+    await world.runFor(1_000);
+    return admitted;
+  };
+  for (let n = 0; n < 20; n++) {
+    clients.push(await send(frame.subarray(0, 10_000)));
+    await world.runFor(2_500);
+    clients[n]!.send(frame.subarray(10_000));
+  }
+  await world.runFor(1_000);
+  expect(await sendSlowly()).toBe(15);
+  slowReaders.add(broker.memory.bytes);
+  expect(await sendSlowly()).toBe(1);
+  expect(clients.map(({ frames }) => frames.length)).toEqual(new Array(20).fill(3));
+});
+
 it("a consumer that takes seconds to read a response becomes a slow client", async () => {
-  const { world, broker, send, slowClients } = await fixture();
+  const { world, broker, send, slowReaders } = await fixture();
   const client = await send(fetch);
   client.socket.pause();
   const partitions = [0, 1].map(() => ({ records: new Uint8Array(4_000_000) }));
@@ -147,7 +182,7 @@ it("a consumer that takes seconds to read a response becomes a slow client", asy
   client.socket.resume();
   client.send(fetch);
   await world.runFor(500);
-  expect(broker.calls[1]!.context.responseBuffers!.share).toBe(slowClients);
+  expect(broker.calls[1]!.context.responseBuffers!.share).toBe(slowReaders);
 });
 
 it("neither appended records nor a connection that is paused anyway hold the budget", async () => {

@@ -5,7 +5,8 @@
 // never wait for other connections, so heartbeats and commits always get through.
 //
 // A slow client holds its memory far longer than a fast one. Once a connection has taken more than a second
-// over a transfer, its next ones use a share in which slow clients can only delay each other.
+// over a transfer, its next ones use shares in which slow clients can only delay each other. A slow request
+// moves there at once if it fits. A response does not, because another large one would take its place.
 import { limits } from "../../base/limits.ts";
 import { type MemoryBudget, MemoryHold, type MemoryShare } from "../../base/memory-budget.ts";
 import { apis } from "../../proto/kafka/apis.ts";
@@ -15,6 +16,7 @@ export const sweepEveryMs = 1_000;
 /** A transfer that this many sweeps find in progress makes its connection slow, for `slowForSweeps`. */
 const slowSweeps = 2;
 const slowForSweeps = 60;
+const slowUses = { requests: "slowSenders", responses: "slowReaders" } as const;
 /**
  * A client has stalled if it moves less than `progressBytes` in this many sweeps. The kernel may accept data
  * in steps of megabytes, so a slow reader can look stalled. It gets more time unless others are waiting.
@@ -70,7 +72,7 @@ export class ConnectionMemory {
   };
 
   #shareFor(use: "requests" | "responses"): MemoryShare {
-    return this.#budget.of[this.#slowSweepsLeft > 0 ? "slowClients" : use];
+    return this.#budget.of[this.#slowSweepsLeft > 0 ? slowUses[use] : use];
   }
 
   /** `wholeBytes`: the complete requests that the connection holds. */
@@ -90,7 +92,7 @@ export class ConnectionMemory {
     const { announcedBytes, pendingApiKey } = this.#frame;
     if (announcedBytes <= (pendingApiKey === apis.Produce.key ? limits.smallMessageBytes : smallControlBytes))
       return true;
-    if (share.free > 0) this.#admit();
+    if (share.available > 0) this.#admit();
     else {
       this.#leaveQueue = share.wait(() => {
         this.#admit();
@@ -107,20 +109,18 @@ export class ConnectionMemory {
     this.#count();
   }
 
-  /**
-   * The first chunk of a frame is not counted, or the waiting connections could use up the share. A
-   * reservation lapses soon, so that a slow sender holds only what it has sent.
-   */
+  /** The first chunk of a frame is not counted, or the waiting connections could use up the share. */
   #count(): void {
-    if (this.#admittedSweeps < 0) this.#requests.set(this.#wholeBytes);
-    else {
-      const { announcedBytes, pendingBytes } = this.#frame;
-      const reserved =
-        this.#admittedSweeps < slowSweeps
-          ? Math.min(announcedBytes, Math.ceil(this.#requests.share.bytes / 2))
-          : 0;
-      this.#requests.set(this.#wholeBytes + Math.max(reserved, pendingBytes));
-    }
+    const arriving = this.#admittedSweeps < 0 ? 0 : Math.max(this.#reserved(), this.#frame.pendingBytes);
+    this.#requests.set(this.#wholeBytes + arriving);
+  }
+
+  /** Among fast clients a reservation lapses soon, so that a slow sender holds only what it has sent. */
+  #reserved(): number {
+    const { announcedBytes } = this.#frame;
+    const { share } = this.#requests;
+    if (share === this.#budget.of.slowSenders) return announcedBytes;
+    return this.#admittedSweeps < slowSweeps ? Math.min(announcedBytes, Math.ceil(share.bytes / 2)) : 0;
   }
 
   /**
@@ -130,6 +130,9 @@ export class ConnectionMemory {
   sweep({ sentBytes, isPaused }: { sentBytes: number; isPaused: boolean }): string | null {
     const isReceiving = this.#admittedSweeps >= 0;
     if (isReceiving) this.#admittedSweeps++;
+    const { slowSenders } = this.#budget.of;
+    if (this.#admittedSweeps >= slowSweeps && slowSenders.available >= this.#frame.announcedBytes)
+      this.#requests.moveTo(slowSenders);
     this.#count();
     const isSending = this.responses.bytes > 0;
     this.#unsentSweeps = isSending ? this.#unsentSweeps + 1 : 0;

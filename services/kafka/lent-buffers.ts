@@ -66,7 +66,7 @@ export class LentBuffers implements ResponseBuffers {
     return this.#memory.share;
   }
 
-  moveToSlowClients(): number {
+  moveToSlowReaders(): number {
     this.#slowDown();
     return this.#memory.bytes;
   }
