@@ -107,16 +107,20 @@ export function readPartition(replica: ReadableReplica, options: PartitionReadOp
     onCold!(loaded);
     return { ...result, records: noRecords, diverging: null };
   }
-  const records = log.read({
+  const into = room?.free;
+  const read = log.read({
     from: offset,
     upTo: readableEnd,
     maxBytes,
     minOneBatch,
     skipsEmptyBatches: true,
-    into: room?.free,
+    into,
     isKept: true,
     ahead: options.ahead,
   });
+  // A read that stops at an open transaction may use a few bytes of a large buffer, and would keep all of it.
+  const isBorrowed = read.buffer === into?.buffer || read.buffer === options.ahead?.bytes.buffer;
+  const records = isBorrowed || 2 * read.length >= read.buffer.byteLength ? read : Buffer.from(read);
   room?.take(records);
   const abortedTransactions =
     isCommitted && records.length > 0
