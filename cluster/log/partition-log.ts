@@ -248,8 +248,8 @@ export class PartitionLog implements ReplicaLog {
     return segment;
   }
 
-  checkSequence(batches: Uint8Array, at: number): SequenceCheck {
-    return this.folder.producers.check(batches, at);
+  checkSequence(batches: Uint8Array, at: number, followsFailure?: boolean): SequenceCheck {
+    return this.folder.producers.check(batches, at, followsFailure);
   }
 
   // ---- Transactions ----

@@ -54,14 +54,14 @@ export class ProducerState {
   }
 
   /** Whether the batch at `at` can be appended. Changes nothing. */
-  check(bytes: Uint8Array, at: number): SequenceCheck {
+  check(bytes: Uint8Array, at: number, followsFailure = false): SequenceCheck {
     const id = batch.producerId(bytes, at);
     if (id < 0) return { kind: "append" };
     const epoch = batch.producerEpoch(bytes, at);
     const first = batch.baseSequence(bytes, at);
     const last = lastSequenceOf(bytes, at);
     const known = this.#entries.get(id);
-    if (known === undefined) return { kind: "append" };
+    if (known === undefined) return withoutHistory(id, followsFailure);
     if (epoch < known.epoch) {
       const message = `producer ${id}: epoch ${known.epoch} has written since and fences epoch ${epoch}`;
       return { kind: "refuse", errorCode: ErrorCode.INVALID_PRODUCER_EPOCH, message };
@@ -85,8 +85,9 @@ export class ProducerState {
       const message = `producer ${id} starts epoch ${epoch} with sequence ${first}; it should start with 0`;
       return { kind: "refuse", errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, message };
     }
-    const expected = known.batches.length === 0 ? 0 : (known.batches.at(-1)!.lastSequence + 1) % sequences;
-    if (known.batches.length === 0 || first === expected) return { kind: "append" };
+    if (known.batches.length === 0) return withoutHistory(id, followsFailure);
+    const expected = (known.batches.at(-1)!.lastSequence + 1) % sequences;
+    if (first === expected) return { kind: "append" };
     const message = `producer ${id} epoch ${epoch} sent sequence ${first}; ${expected} should come next`;
     return { kind: "refuse", errorCode: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, message };
   }
@@ -206,6 +207,13 @@ export class ProducerState {
       return;
     }
   }
+}
+
+/** Any sequence number may come first, unless a gap is likely. Every client retries after this error. */
+function withoutHistory(id: number, followsFailure: boolean): SequenceCheck {
+  if (!followsFailure) return { kind: "append" };
+  const message = `an earlier batch of producer ${id} failed, and must be stored first`;
+  return { kind: "refuse", errorCode: ErrorCode.NOT_ENOUGH_REPLICAS, message };
 }
 
 function lastOffsetOf({ batches, markerOffset }: ProducerEntry): number {

@@ -166,7 +166,7 @@ export interface ReplicaLog {
    */
   appendAsFollower(batches: Uint8Array): AppendedRange;
   /** Whether the producer state allows the batch at `at`. Without a producer id the result is "append". */
-  checkSequence(batches: Uint8Array, at: number): SequenceCheck;
+  checkSequence(batches: Uint8Array, at: number, followsFailure?: boolean): SequenceCheck;
   /** Whether the producer state allows the marker. It is appended as a control batch, like other batches. */
   checkMarker(end: TransactionEnd): MarkerCheck;
   /** Whether the producer has an open transaction in this epoch. */

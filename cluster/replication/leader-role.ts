@@ -35,6 +35,8 @@ export interface AppendOptions {
   currentLeaderEpoch?: number;
   /** False for Produce before version 7; true by default. */
   allowsZstd?: boolean;
+  /** The producer's previous batch has failed, so this one must not be the first that the log knows of. */
+  followsFailure?: boolean;
   /**
    * The result of `guardTransaction`, once the coordinator has confirmed that the transaction includes this
    * partition.
@@ -151,7 +153,7 @@ export class LeaderRole {
     }
     if (options.origin !== "internal") {
       this.#validate(batch, options.allowsZstd ?? true);
-      const check = this.log.checkSequence(batch, 0);
+      const check = this.log.checkSequence(batch, 0, options.followsFailure);
       if (check.kind === "refuse") throw this.#refusal(check, options.guard !== undefined);
       if (check.kind === "duplicate")
         return this.#appendResult(check.baseOffset, check.lastOffset + 1, check.timestamp, true);

@@ -16,6 +16,7 @@ import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
 import type { BrokerDeps, ClientPartition, Refusals } from "./deps.ts";
+import { isAfterFailure, noteFailure, type SentBatch, sentBatch } from "./failed-batches.ts";
 import {
   expectedError,
   LeaderHints,
@@ -47,6 +48,7 @@ interface Attempt {
   readonly partition: PartitionImage | undefined;
   readonly replica: ClientPartition | undefined;
   readonly outcome: Appended | BrokerError;
+  readonly sent: SentBatch | null;
   /** Set when the batch is in the log but was not committed in time. */
   uncommitted: BrokerError | null;
 }
@@ -102,7 +104,8 @@ function acknowledge(
   topics: readonly TopicAttempts[],
 ): Response | Promise<Response> {
   if (context.request) context.request.holdsMemory = false;
-  const pending = acks === -1 ? allCommitted(deps, topics, Math.max(0, timeoutMs)) : lateWrites(topics);
+  const pending =
+    acks === -1 ? allCommitted(deps, context, topics, Math.max(0, timeoutMs)) : lateWrites(topics);
   if (pending === null) return responseOf(deps, context, topics);
   return pending.then(() => responseOf(deps, context, topics));
 }
@@ -232,13 +235,16 @@ function lateWrites(topics: readonly TopicAttempts[]): Promise<unknown> | null {
 /** Most requests are for one partition, and then need no Promise.all. */
 function allCommitted(
   deps: BrokerDeps,
+  context: RequestContext,
   topics: readonly TopicAttempts[],
   timeoutMs: number,
 ): Promise<unknown> {
   const first = topics[0];
   if (topics.length === 1 && first!.attempts.length === 1)
-    return commit(deps, first!.attempts[0]!, timeoutMs);
-  return Promise.all(topics.flatMap(({ attempts }) => attempts.map((one) => commit(deps, one, timeoutMs))));
+    return commit(deps, context, first!.attempts[0]!, timeoutMs);
+  return Promise.all(
+    topics.flatMap(({ attempts }) => attempts.map((one) => commit(deps, context, one, timeoutMs))),
+  );
 }
 
 interface Item {
@@ -285,22 +291,34 @@ function findTarget(deps: BrokerDeps, item: Item): Target {
 }
 
 function attempt(deps: BrokerDeps, item: Item, target = findTarget(deps, item)): Attempt {
-  const { request, context, index, records } = item;
+  const { context, name, index, records } = item;
   const { partition, replica } = target;
-  if (target.replica === undefined)
-    return { index, partition, replica, outcome: target.problem, uncommitted: null };
+  const sent = sentBatch(name, index, records);
+  const followsFailure = sent !== null && isAfterFailure(context.signal, sent, deps.clock);
+  const outcome =
+    target.replica === undefined ? target.problem : append(target.replica, item, followsFailure);
+  if (outcome instanceof BrokerError) failed(deps, context, sent, outcome);
+  return { index, partition, replica, outcome, sent, uncommitted: null };
+}
+
+function append(replica: ClientPartition, item: Item, followsFailure: boolean): Appended | BrokerError {
+  const { request, context, records } = item;
+  if (item.refusal) return item.refusal;
   try {
-    if (item.refusal) throw item.refusal;
-    const outcome = target.replica.append({
+    return replica.append({
       batch: checkedRecords(records, request),
       guard: item.guard,
       acks: request.acks as Acks,
       allowsZstd: context.apiVersion >= firstVersionWithZstd,
+      followsFailure,
     });
-    return { index, partition, replica, outcome, uncommitted: null };
   } catch (error) {
-    return { index, partition, replica, outcome: expectedError(error), uncommitted: null };
+    return expectedError(error);
   }
+}
+
+function failed(deps: BrokerDeps, context: RequestContext, sent: SentBatch | null, error: BrokerError): void {
+  if (sent !== null && error.retriable) noteFailure(context.signal, sent, deps.clock.monotonicMs());
 }
 
 function checkRequest({ acks }: Request): void {
@@ -325,7 +343,12 @@ function checkedRecords(records: Uint8Array | null, { transactionalId }: Request
   return records;
 }
 
-async function commit(deps: BrokerDeps, one: Attempt, timeoutMs: number): Promise<void> {
+async function commit(
+  deps: BrokerDeps,
+  context: RequestContext,
+  one: Attempt,
+  timeoutMs: number,
+): Promise<void> {
   if (one.outcome instanceof BrokerError || one.replica === undefined) return;
   const { end, leaderEpoch } = one.outcome;
   try {
@@ -337,6 +360,8 @@ async function commit(deps: BrokerDeps, one: Attempt, timeoutMs: number): Promis
       const text = `broker ${deps.nodeId} reaches neither the controller nor all in-sync replicas`;
       one.uncommitted = new BrokerError("NOT_LEADER_OR_FOLLOWER", text);
     }
+    // This replica may truncate the batch, and then lead again.
+    failed(deps, context, one.sent, one.uncommitted);
   }
 }
 
