@@ -62,3 +62,17 @@ it("snapshots delete their predecessors without listing the segments", async () 
     disk.list(log.folder.path).flatMap((name) => (name.endsWith(suffix) ? [Number.parseInt(name, 10)] : []));
   expect([offsetsOf(".snapshot"), offsetsOf(".resume")]).toEqual([[48, 49, 50], [49]]);
 });
+
+it("a busy log gets its snapshot once the writes calm down", async () => {
+  const { world, log, append } = await fixture();
+  const snapshot = vi.spyOn(log, "snapshot");
+  log.setConfig({ ...logConfig, segmentBytes: 2 ** 30 });
+  for (let round = 0; round < 6; round++) {
+    append(buildBatch({ codecs, records: [{ ...records[0]!, value: Buffer.alloc(1_200_000) }] }));
+    await world.run(log.syncNow());
+    await world.runFor(400);
+  }
+  expect(snapshot).not.toHaveBeenCalled();
+  await world.runFor(3_000);
+  expect(snapshot).toHaveBeenCalledOnce();
+});

@@ -14,6 +14,12 @@ const epochFilesAtOnce = 16;
 
 /** Each takes a few small files and a sync. */
 const snapshotsPerCheckpoint = 8;
+/**
+ * Those syncs delay producers. A directory that takes more than `busyBytes` per checkpoint therefore leaves
+ * `busyTailBytes` for a recovery to read.
+ */
+const busyBytes = 1024 * 1024;
+const busyTailBytes = 128 * 1024 * 1024;
 
 const closesAtOnce = 1_024;
 /** Each log has up to three files to sync. */
@@ -23,6 +29,8 @@ export class OpenLogs {
   readonly #logs = new Map<string, PartitionLog>();
   /** Names by their lower case form. */
   readonly #byLowerCase = new Map<string, string>();
+  /** What a recovery would have read after the last round of snapshots. */
+  #tailBytes = 0;
 
   get(name: string): PartitionLog | undefined {
     return this.#logs.get(name);
@@ -77,10 +85,15 @@ export class OpenLogs {
       if (gain > 0 && !log.isClosed && !log.folder.directory.backlog.isSlow && log.hasRoom(0, false))
         due.push({ log, gain });
     }
+    const before = this.#tailBytes;
+    this.#tailBytes = due.reduce((sum, { gain }) => sum + gain, 0);
+    const leftBytes = this.#tailBytes - before > busyBytes ? busyTailBytes : 0;
     try {
-      for (const { log } of due
+      for (const { log, gain } of due
         .sort((one, other) => other.gain - one.gain)
         .slice(0, snapshotsPerCheckpoint)) {
+        if (this.#tailBytes <= leftBytes) return;
+        this.#tailBytes -= gain;
         log.snapshot();
         log.folder.directory.rounds.requestInBackground(log);
       }
