@@ -188,7 +188,7 @@ export class ProducerSnapshots {
   readonly #env: Pick<Env, "clock" | "codecs" | "disk">;
   readonly #folder: string;
   readonly #deletion: FileDeletion;
-  /** The files that the last `write` kept. Listing the folder each time would get slower with each segment. */
+  /** The files that the last `write` kept. Listing the folder gets slower with every segment. */
   #kept: SnapshotFile[] | null = null;
 
   constructor(env: Pick<Env, "clock" | "codecs" | "disk">, folder: string, deletion: FileDeletion) {
