@@ -87,6 +87,8 @@ describe("power cuts of all brokers at once", () => {
     await load.progress(500);
     await load.stop();
     await cutPower(cluster);
+    // Running brokers would move damaged logs aside while they are read.
+    await Promise.all([1, 2, 3].map((id) => cluster.kill(id)));
     // A log that ends before its recovery point is not served at all, so a consumer would only time out.
     const stored = [1, 2, 3].flatMap((id) => storedNumbers(cluster.folder.dataPath(id)));
     expect(new Set(stored).size).toBeLessThan(load.acknowledged.size);
