@@ -48,6 +48,7 @@ export function defaultBudgetBytes(memoryBytes: number): number {
 export class MemoryBudget {
   readonly bytes: number;
   readonly of: Readonly<Record<MemoryUse, MemoryShare>>;
+  readonly #shares: readonly MemoryShare[];
 
   constructor(bytes: number = defaultBudgetBytesMax) {
     this.bytes = bytes;
@@ -58,12 +59,13 @@ export class MemoryBudget {
       new MemoryShare(Math.floor((bytes * shares[use]) / 32), borrowers.includes(use) ? lendable : undefined),
     ]);
     this.of = Object.fromEntries(entries);
+    this.#shares = Object.values(this.of);
   }
 
   /** What caches may still borrow. They must shrink while it is negative. */
   get unused(): number {
     let { bytes } = this;
-    for (const use of memoryUses) bytes -= this.of[use].used;
+    for (const share of this.#shares) bytes -= share.used;
     return bytes;
   }
 }

@@ -60,10 +60,11 @@ export class FetchHandler {
     checkRequest(received);
     const { clock } = this.#deps;
     const usesTopicIds = context.apiVersion >= firstVersionWithTopicIds;
-    const scope = this.#sessions.open(received, usesTopicIds, clock.monotonicMs(), context.principal);
+    const startedMs = clock.monotonicMs();
+    const scope = this.#sessions.open(received, usesTopicIds, startedMs, context.principal);
     if (typeof scope === "string") return sessionErrorResponse(scope);
     const request = scope.topics === received.topics ? received : { ...received, topics: scope.topics };
-    const deadlineMs = clock.monotonicMs() + Math.max(0, request.maxWaitMs);
+    const deadlineMs = startedMs + Math.max(0, request.maxWaitMs);
     const room = new ResponseSpace(context.responseBuffers, this.#deps.memory.of.responses);
     const readAhead = this.#readAhead;
     const options: ReadingOptions = { room, readAhead, skipsUncached: true, unconfirmed: undefined };
@@ -283,6 +284,18 @@ class Reader {
   }
 
   readAll(): TopicResult[] {
+    const first = this.#firstToRead();
+    return first === 0 ? this.#request.topics.map((topic) => this.#topic(topic)) : this.#readRotated(first);
+  }
+
+  #topic(requested: RequestedTopic): TopicResult {
+    const found = this.#readableTopic(requested);
+    const partitions = requested.partitions.map((partition) => this.#partition(found, partition));
+    return { topic: requested.topic, topicId: this.#byId ? requested.topicId : zeroUuid, partitions };
+  }
+
+  /** The results are still in the order of the request. */
+  #readRotated(first: number): TopicResult[] {
     const { topics } = this.#request;
     const found = topics.map((topic) => this.#readableTopic(topic));
     const results = topics.map(({ topic, topicId, partitions }) => ({
@@ -298,7 +311,6 @@ class Reader {
         before += partitions.length;
       }
     };
-    const first = this.#firstToRead();
     readRange(first, Number.POSITIVE_INFINITY);
     readRange(0, first);
     return results;
