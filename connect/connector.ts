@@ -2,6 +2,7 @@
 //
 //     export default source({ options: { url: text("The events") }, async *read({ options }) { ... } });
 import type { Schema } from "./data/schema.ts";
+import type { Flags } from "./flags.ts";
 import type { OptionsOf, OptionTable } from "./options.ts";
 import type { SinkRecord } from "./record.ts";
 
@@ -40,6 +41,8 @@ export interface ConnectorContext<Options = unknown> {
   readonly log: (message: string) => void;
   /** Shows a warning in the task's status until it restarts, and logs it. Repeats of a text are omitted. */
   readonly warn: (message: string) => void;
+  /** For problems with the data that outlast a restart, and that the task continues past. */
+  readonly flags: Flags;
   /** Reports in the task's status why it is stalled. Call it with null to clear the reason. */
   readonly stalled: (reason: string | null) => void;
   /**
@@ -118,7 +121,7 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
    * the table again, as well as what follows `offset`. Offsets have a field `backfill` until it has done so.
    */
   readonly backfill?: (
-    context: CallContext<T> & { readonly offset: Offset; readonly table: string },
+    context: CallContext<T> & { readonly offset: Offset; readonly table: string; readonly flags: Flags },
   ) => Promise<Offset>;
   /** Lets a sink notice that it is about to write into the table that it is fed from. */
   readonly feed?: (options: OptionsOf<T>, partition: SourcePartition) => Feed | null;

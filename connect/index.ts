@@ -45,6 +45,7 @@ export { jsonFormText } from "./data/json-form.ts";
 export { parseJson } from "./data/json-text.ts";
 export { Decimal, type Schema, type SchemaType } from "./data/schema.ts";
 export { ConfigError, DataError, RetriableError, retriable } from "./errors.ts";
+export type { Flag, Flags } from "./flags.ts";
 export {
   duration,
   family,

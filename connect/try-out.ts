@@ -10,6 +10,7 @@ import {
   type SourceRecord,
 } from "./connector.ts";
 import { ConfigError } from "./errors.ts";
+import { unstoredFlags } from "./flags.ts";
 import { configTexts, declaredName, readOptions, throwFirstProblem } from "./options.ts";
 import type { SinkRecord } from "./record.ts";
 import { copyOffset } from "./task/source-offsets.ts";
@@ -40,7 +41,7 @@ export interface TryOutResult {
   readonly offset: SourceOffset | null;
   /** The records that a sink rejected. */
   readonly rejected: readonly { readonly record: SinkRecord; readonly reason: string }[];
-  /** Options that have no effect, and the messages passed to `warn` or to a source's `reject`. */
+  /** Options that have no effect, flags, and the messages passed to `warn` or to a source's `reject`. */
   readonly warnings: readonly string[];
 }
 
@@ -90,6 +91,7 @@ export async function tryOut(connector: Connector, given: TryOutOptions = {}): P
     options: read.values,
     log: () => {},
     warn: (message: string) => void warnings.add(message),
+    flags: unstoredFlags((problem) => void warnings.add(problem)),
     stalled: () => {},
     checkPath: () => {},
   };

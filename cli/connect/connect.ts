@@ -60,7 +60,7 @@ export function addConnectCommands(program: Command): void {
   withUrl(connect.command("list")).description("list the connectors of a worker or its group").action(list);
   withUrl(connect.command("status"))
     .argument("[name]", "a connector (default: all)")
-    .description("show the state, progress, warnings and errors of connectors and tasks")
+    .description("show the state, progress, flags, warnings and errors of connectors and tasks")
     .action(status);
   withUrl(connect.command("logs"))
     .argument("[name]", "a connector (default: all)")
@@ -86,6 +86,21 @@ export function addConnectCommands(program: Command): void {
     .description("backfill one table while change capture continues")
     .option("--no-wait", "return as soon as the backfill is scheduled")
     .action(snapshot);
+  withUrl(connect.command("set"))
+    .argument("<name>", "the connector's name")
+    .argument("<option=value...>", "the options to change", configSetting)
+    .description("change some options of a running connector")
+    .action(async (connector: string, changes: Config, options: UrlOptions) => {
+      await requestWorker(await workerOf(options), "PATCH", `${connectorPath(connector)}/config`, changes);
+    });
+  withUrl(connect.command("dismiss"))
+    .argument("<name>", "the connector's name")
+    .argument("<flag>", "the flag's id, as `ottla connect status` shows it")
+    .description("clear a flag whose problem you have repaired yourself, or accept")
+    .action(async (connector: string, flag: string, options: UrlOptions) => {
+      const path = `/ottla${connectorPath(connector)}/dismiss`;
+      await requestWorker(await workerOf(options), "POST", path, { flag });
+    });
   withUrl(connect.command("plan"))
     .argument("<files...>", "connector configurations, or folders of them")
     .description("compare files with the running connectors")

@@ -4,6 +4,7 @@ import { pause } from "../../base/real/pause.ts";
 import type { WorkerTarget } from "../../connect/rest/worker-client.ts";
 import type { WorkerLogLine } from "../../connect/runtime/log-lines.ts";
 import type { TaskReport } from "../../connect/runtime/worker-metrics.ts";
+import type { StoredFlag } from "../../connect/state/flag-table.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { type Cell, print, printJson, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
@@ -24,6 +25,7 @@ export interface ConnectorStatus {
   readonly type: string;
   readonly connector: WorkStatus;
   readonly tasks: readonly (WorkStatus & { readonly id: number })[];
+  readonly flags?: readonly Pick<StoredFlag, "id" | "problem" | "repair" | "since">[];
 }
 
 type Expanded = Record<string, { status?: ConnectorStatus }>;
@@ -113,8 +115,15 @@ export async function status(name: string | undefined, options: UrlOptions): Pro
       return notesOf(work, report).map((note) => visible(`${place}: ${note}`));
     }),
   );
+  const flags = found.flatMap(({ name, flags = [] }) =>
+    flags.map(({ id, problem, repair, since }) =>
+      [`${name}: flag ${id}, since ${since}`, `  ${problem}`, `  To repair it: ${repair}`]
+        .map(visible)
+        .join("\n"),
+    ),
+  );
   const head = ["connector", "state", "worker", "records", "skipped", "lag", "last progress"];
-  print([table(head, rows), ...notes].join("\n\n"));
+  print([table(head, rows), ...notes, ...flags].join("\n\n"));
 }
 
 export async function logs(

@@ -93,6 +93,11 @@ export const commonOptions = {
     "SHORT",
     flag("Include the position and the first characters of a skipped record in the log.", false),
   ),
+  "errors.stop.on.flag": errors(
+    "Stop on Flags",
+    "SHORT",
+    flag("Fail the task whenever it raises a flag, until you repair the problem or restart it.", false),
+  ),
   "errors.restart": errors(
     "Restart Failed Tasks",
     "MEDIUM",

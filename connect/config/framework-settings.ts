@@ -54,6 +54,7 @@ export interface FrameworkSettings extends SinkSettings, SourceSettings {
   readonly logsErrors: boolean;
   readonly logsRecords: boolean;
   readonly restartsFailed: boolean;
+  readonly stopsOnFlag: boolean;
   readonly reloadsVariables: boolean;
   /** The topic of source records that name none. */
   readonly topic: string | null;
@@ -276,6 +277,7 @@ export function readFrameworkSettings(
     retryDelayMaxMs: values["errors.retry.delay.max.ms"],
     logsErrors: values["errors.log.enable"],
     logsRecords: values["errors.log.include.messages"],
+    stopsOnFlag: values["errors.stop.on.flag"],
     restartsFailed: values["errors.restart"] === "always",
     reloadsVariables: values["config.action.reload"] === "restart",
     topic: config.topic ?? null,

@@ -33,6 +33,8 @@ it("resumes a paused task that has not started yet", async () => {
   const started = Promise.withResolvers<void>();
   const task = host.start({ connector: "slow", task: 0, config, partitions: [{}] }, true, {
     loadOffsets: async () => [],
+    loadFlags: async () => [],
+    storeFlag: async () => {},
     loadFeeds: async () => [],
     onTopic: () => {},
     onRunning: started.resolve,
@@ -60,6 +62,8 @@ it("fails only the task if its call to the worker fails", async () => {
   const ended = Promise.withResolvers<unknown>();
   const task = host.start({ connector: "fed", task: 0, config, partitions: [] }, false, {
     loadOffsets: async () => [],
+    loadFlags: async () => [],
+    storeFlag: async () => {},
     loadFeeds: () => Promise.reject(new Error("a source's feed is broken")),
     onTopic: () => {},
     onRunning: () => {},

@@ -17,7 +17,8 @@ import type {
 import { TaskMetrics } from "../task/task-metrics.ts";
 
 /** The calls that a thread can make to its worker. */
-export interface WorkerCalls extends Pick<TaskEvents, "loadOffsets" | "loadFeeds"> {
+export interface WorkerCalls
+  extends Pick<TaskEvents, "loadOffsets" | "loadFeeds" | "loadFlags" | "storeFlag"> {
   readonly loadToken: () => Promise<OAuthBearerToken>;
 }
 
@@ -27,7 +28,7 @@ export type ToThread =
 
 export type FromThread =
   | { readonly kind: "running" }
-  | { readonly kind: "call"; readonly id: number; readonly name: keyof WorkerCalls }
+  | { readonly kind: "call"; readonly id: number; readonly name: keyof WorkerCalls; readonly args: unknown[] }
   | { readonly kind: "topic"; readonly topic: string }
   | { readonly kind: "metrics"; readonly metrics: TaskMetrics }
   | {
@@ -81,9 +82,9 @@ export class ThreadHost implements TaskHost {
       return { value, extensions };
     };
     const calls: WorkerCalls = { ...events, loadToken };
-    const respond = async (id: number, name: keyof WorkerCalls): Promise<void> => {
+    const respond = async (id: number, name: keyof WorkerCalls, args: unknown[]): Promise<void> => {
       try {
-        send({ kind: "response", id, value: await calls[name]() });
+        send({ kind: "response", id, value: await Reflect.apply(calls[name], calls, args) });
       } catch (error) {
         send({ kind: "response", id, error: fullMessage(error) });
       }
@@ -103,7 +104,7 @@ export class ThreadHost implements TaskHost {
       else if (message.kind === "metrics") Object.assign(metrics, message.metrics);
       else if (message.kind === "log") env.log[message.level](message.fields, message.message);
       else if (message.kind === "end") end(message.failure);
-      else void respond(message.id, message.name);
+      else void respond(message.id, message.name, message.args);
     });
     // The thread reports uncaught errors itself. These are failures to start, or a lack of memory.
     thread.on("error", (error: Error) => fail(error.message, error.stack));

@@ -25,11 +25,11 @@ let isPaused = startsPaused;
 
 /** Returns a function that runs in the worker. */
 function remote<Name extends keyof WorkerCalls>(name: Name): WorkerCalls[Name] {
-  const call = (): Promise<unknown> => {
+  const call = (...args: unknown[]): Promise<unknown> => {
     const id = nextCall++;
     const waiting = Promise.withResolvers<unknown>();
     calls.set(id, waiting);
-    send({ kind: "call", id, name });
+    send({ kind: "call", id, name, args });
     return waiting.promise.finally(() => calls.delete(id));
   };
   return call as WorkerCalls[Name];
@@ -55,6 +55,8 @@ async function main(): Promise<void> {
   const events = {
     loadOffsets: remote("loadOffsets"),
     loadFeeds: remote("loadFeeds"),
+    loadFlags: remote("loadFlags"),
+    storeFlag: remote("storeFlag"),
     onRunning: () => send({ kind: "running" }),
     onTopic: (topic: string) => send({ kind: "topic", topic }),
   };

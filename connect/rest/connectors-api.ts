@@ -44,7 +44,16 @@ const targetOfState: Readonly<Record<InitialState, TargetState>> = {
 type Caller = { readonly isReader?: boolean | undefined };
 
 /** Fields that cannot quote a setting. */
-const labels = new Set(["state", "worker_id", "version", "connector", "level", "time", "last_progress"]);
+const labels = new Set([
+  "state",
+  "worker_id",
+  "version",
+  "connector",
+  "level",
+  "time",
+  "last_progress",
+  "since",
+]);
 
 const etagOf = (entry: ConnectorEntry | null): string | null => entry && `"${entry.configVersion}"`;
 
@@ -87,12 +96,18 @@ export class ConnectorsApi {
   }
 
   #status(entry: ConnectorEntry, caller: Caller = {}): object {
-    const { statuses } = this.#deps.herder.state;
+    const { statuses, flags } = this.#deps.herder.state;
     const own = statuses.get({ connector: entry.name, task: null });
     if (own === null) throw notFound(`No status found for connector ${entry.name}`);
     const tasks = entry.tasks.flatMap((_task, id) => this.#taskStatus(caller, entry.name, id) ?? []);
     const connector = this.#forCaller(caller, entry.name, statusFields(own));
-    return { name: entry.name, connector, tasks, type: this.#typeOf(entry) };
+    const raised = flags
+      .of(entry.name)
+      .map(({ id, problem, repair, since }) =>
+        this.#forCaller(caller, entry.name, { id, problem, repair, since }),
+      );
+    const type = this.#typeOf(entry);
+    return { name: entry.name, connector, tasks, type, ...(raised.length > 0 && { flags: raised }) };
   }
 
   /** `before` is what the records were derived from. Throws 409 if that is not the latest configuration. */
@@ -312,6 +327,7 @@ export class ConnectorsApi {
     const entry = requireEntry(this.#deps, params.name!);
     const withTasks = flagOf(query, "includeTasks") === true;
     const onlyFailed = flagOf(query, "onlyFailed") === true;
+    if (withTasks) await this.#deps.herder.state.acknowledgeFlags(entry.name);
     await this.#deps.herder.state.writeConfigs([configRecords.restart(entry.name, withTasks, onlyFailed)]);
     if (!withTasks && !onlyFailed) return { status: 204 };
     return { status: 202, body: this.#restarting(entry, withTasks, onlyFailed) };
@@ -334,12 +350,24 @@ export class ConnectorsApi {
     const task = Number(request.params.task);
     if (tasks[task] === undefined) throw notFound(`Unknown task: ${name}-${request.params.task}`);
     if (herder.owns({ connector: name, task })) {
+      await herder.state.acknowledgeFlags(name);
       await herder.restartTask(name, task);
       return { status: 204 };
     }
     const owner = herder.state.statuses.get({ connector: name, task })?.workerId;
     if (owner === undefined || flagOf(request.query, "forward") === false) throw new ApiError(409, conflict);
     return await send(`${scheme}://${owner}`, forwarded(request, false));
+  };
+
+  dismissFlag = async ({ params, body }: ApiRequest): Promise<ApiResponse> => {
+    const { state } = this.#deps.herder;
+    const { name } = requireEntry(this.#deps, params.name!);
+    const id = isObject(body) ? body.flag : undefined;
+    if (typeof id !== "string") throw new ApiError(400, 'the body should be {"flag": "ID"}');
+    const flag = (await state.flagsOf(name)).find((each) => each.id === id);
+    if (flag === undefined) throw notFound(`Connector ${name} has no flag ${id}`);
+    await state.changeFlags(name, (each) => (each.id === id ? null : each));
+    return { status: 204 };
   };
 
   /** Only Java workers call these routes. Ottla's workers write to the config topic themselves. */

@@ -10,6 +10,7 @@ import { redactorOf, resolveConnector } from "../config/resolve-connector.ts";
 import { redactTree } from "../config/secrets.ts";
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { isObject } from "../data/schema.ts";
+import { unstoredFlags } from "../flags.ts";
 import {
   mergeOffsets,
   type OwnOffsetsTopic,
@@ -218,7 +219,10 @@ export class OffsetsApi {
       const [partition = {}] = (await source.partitions?.(call)) ?? [];
       const stored = await this.#sourceOffsets(name, settings);
       const own = stored.find((each) => canonicalText(each.partition) === canonicalText(partition));
-      return { partition, offset: await source.backfill!({ ...call, table, offset: own?.offset ?? {} }) };
+      const flags = unstoredFlags();
+      for (const flag of await state.flagsOf(name)) flags.raise(flag);
+      const offset = await source.backfill!({ ...call, table, flags, offset: own?.offset ?? {} });
+      return { partition, offset };
     };
     // A request that cannot work leaves the connector alone.
     await requested();
@@ -231,6 +235,7 @@ export class OffsetsApi {
       await state.offsetsOf(name);
       const change = await requested();
       await this.#changeSource(name, settings, () => [change]);
+      await state.acknowledgeFlags(name);
     } finally {
       if (requireEntry(this.#deps, name).target === "STOPPED")
         await state.writeConfigs([configRecords.target(name, target)]);

@@ -49,6 +49,7 @@ export function routesOf(deps: PluginsDeps, metrics: Metrics): Routes {
     "PUT /admin/loggers/:name": plugins.setLogger,
     [`POST /ottla${one}/differences`]: connectors.differences,
     [`POST /ottla${one}/snapshot`]: serially(offsets.redacted(offsets.backfill)),
+    [`POST /ottla${one}/dismiss`]: connectors.dismissFlag,
     "GET /ottla/tasks": async (request) => connectors.reports(request, describeTasks(deps.herder)),
     "GET /ottla/logs": async (request) => {
       const lines = deps.lines.since(Number(request.query.get("after") ?? 0), request.query.get("connector"));

@@ -12,6 +12,7 @@ import {
   type ConnectorEntry,
   configRecords,
 } from "../state/config-state.ts";
+import { FlagTable, flagRecord, type StoredFlag } from "../state/flag-table.ts";
 import { OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
 import { StatusTable, workKey } from "../state/status-table.ts";
 import { barrierKeys, TableTopic } from "./table-topic.ts";
@@ -30,6 +31,7 @@ export class ConnectState {
   readonly configs = new ConfigState();
   readonly statuses = new StatusTable();
   readonly offsets = new OffsetTable();
+  readonly flags = new FlagTable();
   readonly admin: AdminClient;
   /** The workers that have written any status. That includes those of releases without announcements. */
   readonly workers: Announcements;
@@ -71,9 +73,9 @@ export class ConnectState {
         onRecord,
         onError,
       });
-    this.#offsetTopic = table("offsets", partitions.offsets, ({ key, value }) =>
-      this.offsets.apply(key, value),
-    );
+    this.#offsetTopic = table("offsets", partitions.offsets, ({ key, value }) => {
+      if (!this.flags.apply(key, value)) this.offsets.apply(key, value);
+    });
     const isStandalone = groupId === null;
     this.#configTopic = isStandalone
       ? null
@@ -162,6 +164,26 @@ export class ConnectState {
   async reportedOffsetsOf(connector: string): Promise<readonly StoredSourceOffset[]> {
     await this.#offsetTopic.readToEnd();
     return this.offsets.of(connector);
+  }
+
+  async flagsOf(connector: string): Promise<readonly StoredFlag[]> {
+    await this.#offsetTopic.readToEnd();
+    return this.flags.of(connector);
+  }
+
+  /** `change` returns the same flag to leave it alone, and null to clear it. */
+  async changeFlags(connector: string, change: (flag: StoredFlag) => StoredFlag | null): Promise<void> {
+    const records = (await this.flagsOf(connector)).flatMap((flag) => {
+      const changed = change(flag);
+      return changed === flag ? [] : flagRecord(connector, flag.id, changed);
+    });
+    if (records.length > 0) await this.writeOffsets(records);
+  }
+
+  /** Lets the tasks of a connector with `errors.stop.on.flag` run again. */
+  async acknowledgeFlags(connector: string): Promise<void> {
+    if (!this.flags.of(connector).some(({ stops }) => stops)) return;
+    await this.changeFlags(connector, ({ stops: _stops, ...flag }) => flag);
   }
 
   async close(): Promise<void> {

@@ -13,6 +13,7 @@ import type { Feed } from "../connector.ts";
 import { orElse } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type { ConfigCommand, ConnectorEntry } from "../state/config-state.ts";
+import { flagRecord, type StoredFlag } from "../state/flag-table.ts";
 import { topicRecord, type WorkName } from "../state/status-table.ts";
 import { ConnectState } from "./connect-state.ts";
 import { ConnectorJob } from "./connector-job.ts";
@@ -143,8 +144,9 @@ export class Herder {
     return new Map(tasks.map((job) => [`${job.spec.connector}-${job.spec.task}`, job]));
   }
 
-  get connectorCount(): number {
-    return [...this.#running.values()].filter(({ task }) => task === null).length;
+  /** The names of the connectors that are assigned to this worker. */
+  get connectors(): string[] {
+    return [...this.#running.values()].flatMap(({ connector, task }) => (task === null ? connector : []));
   }
 
   kindOf(connector: string): "source" | "sink" | "unknown" {
@@ -350,6 +352,12 @@ export class Herder {
         return await this.state.offsetsOf(connector);
       },
       loadFeeds: async () => this.#feeds(),
+      // A task without flags does not wait for the offset topic, which a sink has no other use for.
+      loadFlags: async () => (this.state.flags.of(connector).length > 0 ? this.state.flagsOf(connector) : []),
+      storeFlag: async (id: string, flag: StoredFlag | null) => {
+        if (flag === null || !this.state.flags.has(connector, id))
+          await this.state.writeOffsets([flagRecord(connector, id, flag)]);
+      },
       onTopic: (topic: string) => {
         if (!settings.policy.tracksTopics || this.state.statuses.topicsOf(connector).includes(topic)) return;
         this.state.writeStatuses([topicRecord(connector, topic, task, env.clock.wallMs())]).catch(() => {});

@@ -16,6 +16,7 @@ import type { Sink, Source, SourceContext, SourceRecord } from "../connector.ts"
 import { fromUtf8 } from "../data/bytes.ts";
 import { jsonForm, jsonFormText } from "../data/json-form.ts";
 import { ConfigError, fullMessage } from "../errors.ts";
+import { unstoredFlags } from "../flags.ts";
 import type { Config } from "../options.ts";
 import type { ConnectRecord } from "../record.ts";
 import { type ConvertedRecord, type ReadBytes, RecordPath } from "../task/record-path.ts";
@@ -181,6 +182,7 @@ async function previewSource(deps: PreviewDeps): Promise<Omit<Preview, "warnings
     options,
     signal,
     warn,
+    flags: unstoredFlags(warn),
     checkPath: worker.checkPath,
     log: () => {},
     onStored: () => {},

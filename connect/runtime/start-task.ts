@@ -2,6 +2,7 @@
 
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Log, LogFields } from "../../base/ports/log.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
 import { readRecordSteps } from "../config/record-steps.ts";
 import { type ResolveContext, resolveConnector, revealPartition } from "../config/resolve-connector.ts";
@@ -12,9 +13,13 @@ import { SinkTask } from "../task/sink-task.ts";
 import { SourceTask } from "../task/source-task.ts";
 import { StageError } from "../task/stage-error.ts";
 import type { RunningTask, WorkerLink } from "../task/task.ts";
+import { TaskFlags } from "../task/task-flags.ts";
 import type { TaskMetrics } from "../task/task-metrics.ts";
 import { logThrough } from "./log-lines.ts";
 import type { ConnectorTaskFailure, TaskSpec } from "./task-host.ts";
+
+/** How long a task that has ended waits for its last flags to be stored. */
+const lastFlagsMs = 2_000;
 
 /** The worker as its tasks see it. */
 export interface WorkerContext extends ResolveContext {
@@ -68,11 +73,12 @@ export function startTask(
   };
   const { connector, task } = spec;
   try {
+    const shared = { ...link, env: { ...env, log: taskLog(env.log, spec, redact) }, connector, redact };
+    const flags = new TaskFlags({ ...shared, config: raw, stopsOnFlag: settings.stopsOnFlag });
     const deps = {
-      ...link,
-      env: { ...env, log: taskLog(env.log, spec, redact) },
+      ...shared,
+      flags,
       connection: context.connection,
-      connector,
       task,
       settings,
       steps: readRecordSteps(config, context),
@@ -81,12 +87,13 @@ export function startTask(
       offsetsTopic: context.offsetsTopic,
       groupId: context.groupId,
       metrics,
-      redact,
       checkPath: context.checkPath,
     };
     const running = settings.type.connector.kind === "source" ? new SourceTask(deps) : new SinkTask(deps);
+    const closeFlags = (): Promise<unknown> =>
+      withTimeout(env.clock, lastFlagsMs, flags.stored()).finally(() => flags.close());
     return {
-      ended: running.ended.catch(fail),
+      ended: running.ended.finally(closeFlags).catch(fail),
       pause: () => running.pause(),
       resume: () => running.resume(),
       stop: () => running.stop(),

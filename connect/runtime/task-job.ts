@@ -63,7 +63,7 @@ export class TaskJob {
   }
 
   #start(): void {
-    const { env, host, loadOffsets, loadFeeds, onTopic } = this.#deps;
+    const { env, host, loadOffsets, loadFeeds, loadFlags, storeFlag, onTopic } = this.#deps;
     this.#timer = null;
     this.#nextAttemptMs = null;
     this.#reported = { reason: null, atMs: 0 };
@@ -74,6 +74,8 @@ export class TaskJob {
     hosted = host.start(this.spec, this.#isPaused, {
       loadOffsets,
       loadFeeds,
+      loadFlags,
+      storeFlag,
       onTopic,
       onRunning: () => {
         if (!isCurrent()) return;

@@ -79,9 +79,15 @@ export function observeWorker(metrics: Metrics, herder: Herder): void {
       metrics.observed(`kafka_connect_${group}_${name}`, help, ["connector", "task"], observe);
     }
   }
+  metrics.observed("kafka_connect_connector_flag_count", "Flags that await repair.", ["connector"], () =>
+    herder.connectors.map((connector) => ({
+      labels: { connector },
+      value: herder.state.flags.of(connector).length,
+    })),
+  );
   const count = (name: string, help: string, counted: () => number): void =>
     metrics.observed(`kafka_connect_worker_${name}`, help, [], () => [{ labels: {}, value: counted() }]);
-  count("connector_count", "Connectors assigned to this worker.", () => herder.connectorCount);
+  count("connector_count", "Connectors assigned to this worker.", () => herder.connectors.length);
   count("task_count", "Tasks on this worker.", () => herder.jobs.size);
   count("failed_task_count", "Tasks on this worker that have failed.", () => {
     return [...herder.jobs.values()].filter(({ failure }) => failure !== null).length;

@@ -9,7 +9,7 @@ const shownMax = 10;
 export type SharedContext = Omit<ConnectorContext<never>, "stalled">;
 
 export function connectorContext(deps: TaskDeps, signal: AbortSignal): SharedContext {
-  const { settings, connector, task, env, checkPath, metrics, redact } = deps;
+  const { settings, connector, task, env, checkPath, metrics, redact, flags } = deps;
   const warned = new Set<string>();
   return {
     options: settings.options as never,
@@ -22,6 +22,7 @@ export function connectorContext(deps: TaskDeps, signal: AbortSignal): SharedCon
       env.log.warn({ connector, task }, message);
       metrics.warnings = [...metrics.warnings, redact(message)].slice(-shownMax);
     },
+    flags,
     checkPath,
   };
 }

@@ -2,7 +2,7 @@
 // once they are stored. Calls to the connector are serialised, and rebalances run between calls.
 
 import { DecodingBudget } from "../../base/decoding-budget.ts";
-import { withTimeout } from "../../base/with-timeout.ts";
+import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
 import { asError, hasClientCode, type OffsetCommit } from "../../client/core.ts";
 import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
 import { DataError, fullMessage, isTransient } from "../errors.ts";
@@ -116,8 +116,10 @@ export class SinkTask implements RunningTask {
   }
 
   async #work(): Promise<void> {
-    const { settings, metrics, onRunning } = this.#task;
+    const { settings, metrics, onRunning, flags } = this.#task;
     const { signal } = this.#stopping;
+    const loading = untilAborted(signal, flags.open(this.#fail));
+    await this.#stalls.during("waiting for the stored flags", loading);
     const writer = await this.#call("open the sink", () => this.#open());
     this.#writer = writer;
     signal.throwIfAborted();
@@ -256,7 +258,7 @@ export class SinkTask implements RunningTask {
   // ---- Records ----
 
   async #deliver(writer: SinkWriter, batches: readonly InputBatch[]): Promise<void> {
-    const { env, metrics } = this.#task;
+    const { env, metrics, flags } = this.#task;
     this.#batches = batches;
     let records = await this.#convert(batches);
     await this.#call("write to the sink", async () => {
@@ -266,8 +268,8 @@ export class SinkTask implements RunningTask {
         records = records.filter(({ origin }) => kept.has(this.#input.find(origin)!));
       }
       // A sink with `startOf` stores its own offsets, which move past bad records without a commit. So their
-      // dead letters must be written first.
-      if (writer.startOf !== undefined) await this.#deadLetters.flush();
+      // dead letters and flags must be written first.
+      if (writer.startOf !== undefined) await Promise.all([this.#deadLetters.flush(), flags.stored()]);
       for (const { owner, nextOffset } of this.#batches) owner.delivered = nextOffset;
       if (records.length > 0) {
         const startMs = env.clock.monotonicMs();
@@ -396,6 +398,7 @@ export class SinkTask implements RunningTask {
     }
     try {
       if (due.size > 0) {
+        await this.#stalls.during("waiting for Kafka to store a flag", this.#task.flags.stored());
         await this.#deadLetters.flush((owner) => due.get(owner)?.offset ?? 0);
         const commits = [...due].flatMap(([owner, commit]) => (owner.isOwned ? [commit] : []));
         await this.#stalls.during(

@@ -360,9 +360,14 @@ export class SourceReader {
   }
 
   #flush(): void {
-    const { writer } = this.#deps;
+    const { writer, task } = this.#deps;
     const count = this.#holdsBack ? this.#covered : this.#records.length;
     if (this.#blocked !== null || (count === 0 && this.#newOffset === null)) return;
+    // Once an offset has passed a problem, no later task finds it again, so its flag is stored first.
+    if (task.flags.pending !== null) {
+      this.#blockOn(task.flags.pending);
+      return;
+    }
     const chunk = {
       partitionKey: this.#key,
       records: this.#records.splice(0, count),
@@ -371,8 +376,12 @@ export class SourceReader {
     this.#offset = chunk.offset ?? this.#offset;
     this.#newOffset = null;
     this.#covered = 0;
+    this.#blockOn(writer.write(chunk));
+  }
+
+  #blockOn(wait: Promise<void> | null): void {
     this.#blocked =
-      writer.write(chunk)?.then(() => {
+      wait?.then(() => {
         this.#blocked = null;
         if (!this.#isTaking) this.#flush();
       }) ?? null;

@@ -121,10 +121,10 @@ export class SourceTask implements RunningTask {
     producer: ProducerClient,
     own: OwnOffsetsTopic | null,
   ): Promise<readonly StoredSourceOffset[]> {
-    const { env, settings, connector, loadOffsets } = this.#task;
+    const { env, settings, connector, loadOffsets, flags } = this.#task;
     // The previous task's offsets are final only once it is fenced.
     if (settings.isExactlyOnce) await producer.initTransactions();
-    const shared = await loadOffsets();
+    const [shared] = await Promise.all([loadOffsets(), flags.open(this.#fail)]);
     if (own === null) return shared;
     const read = withOwnOffsets(env, own, (topic) => topic.offsetsOf(connector), this.#stopping.signal);
     const ofOwn = await read;

@@ -7,10 +7,11 @@ import type { RecordSteps } from "../config/record-steps.ts";
 import type { Feed, SourcePartition } from "../connector.ts";
 import type { Config } from "../options.ts";
 import type { StoredSourceOffset } from "../state/offset-table.ts";
+import type { FlagStore, TaskFlags } from "./task-flags.ts";
 import type { TaskMetrics } from "./task-metrics.ts";
 
 /** A task's calls to its worker. */
-export interface WorkerLink {
+export interface WorkerLink extends FlagStore {
   /**
    * Resolves with every offset of the connector that was stored in the worker's topic before the call.
    * Rejects if the task belongs to an earlier configuration.
@@ -37,6 +38,7 @@ export interface TaskDeps extends WorkerLink {
   /** The workers' group, which is the prefix of transactional ids and instance ids. */
   readonly groupId: string;
   readonly metrics: TaskMetrics;
+  readonly flags: TaskFlags;
   /** Hides secrets in text that leaves the task other than through `env.log` or as its failure. */
   readonly redact: (text: string) => string;
   readonly checkPath: (path: string) => void;

@@ -1,13 +1,18 @@
 // test: a source that a test polls by hand.
+
 import { onTestFinished } from "vitest";
 import type { Source, SourceOffset, SourceRecord } from "../../connect/connector.ts";
 import { DataError } from "../../connect/errors.ts";
+import { type Flag, unstoredFlags } from "../../connect/flags.ts";
 import { configTexts, requireOptions } from "../../connect/options.ts";
 
 export class PolledSource {
   offset: SourceOffset;
   readonly records: SourceRecord[] = [];
   readonly warnings = new Set<string>();
+  /** Every flag that has been raised. `flags.ids` has those that still are. */
+  readonly raised: Flag[] = [];
+  readonly flags = unstoredFlags((_problem, flag) => void this.raised.push(flag));
   stalled: string | null = null;
   /** Whether offsets are reported as stored, at once. */
   stores = true;
@@ -46,6 +51,7 @@ export class PolledSource {
       stalled: (reason) => {
         this.stalled = reason;
       },
+      flags: this.flags,
       checkPath: this.checkPath,
       onStored: (given) => {
         listener = given;

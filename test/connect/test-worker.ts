@@ -2,6 +2,7 @@
 import { expect } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import type { Connector } from "../../connect/connector.ts";
+import type { StoredFlag } from "../../connect/state/flag-table.ts";
 import { ConnectWorker, type WorkerConnectionOptions } from "../../connect/worker.ts";
 import type { Cluster } from "../../testing/index.ts";
 
@@ -14,6 +15,8 @@ export interface ShownStatus {
   readonly warnings?: readonly string[];
   readonly last_progress?: string;
 }
+
+export type ShownFlag = Pick<StoredFlag, "id" | "problem" | "repair" | "since">;
 
 export class TestWorker implements AsyncDisposable {
   readonly worker: ConnectWorker;
@@ -67,6 +70,10 @@ export class TestWorker implements AsyncDisposable {
   async state(name: string): Promise<string> {
     const [task] = await this.tasks(name);
     return [task?.state, task?.trace?.split("\n")[0]].filter((text) => text !== undefined).join(": ");
+  }
+
+  async flags(name: string): Promise<readonly ShownFlag[]> {
+    return (await this.request<{ flags?: ShownFlag[] }>("GET", `/connectors/${name}/status`)).flags ?? [];
   }
 
   async offsets(name: string): Promise<unknown[]> {

@@ -1,0 +1,122 @@
+// shell: stores the flags that a task raises and clears, in order, and applies `errors.stop.on.flag`.
+import type { ClientEnv } from "../../base/ports/env.ts";
+import { sleep } from "../../base/with-timeout.ts";
+import { ConfigError, fullMessage } from "../errors.ts";
+import { connectCommand, type Flag, type Flags, repairOf } from "../flags.ts";
+import type { Config } from "../options.ts";
+import type { StoredFlag } from "../state/flag-table.ts";
+
+const problemLengthMax = 1_000;
+/** A flag that is raised again reaches the worker at most this often, in case it has been dismissed. */
+const repeatMs = 1_000;
+const retryMs = 1_000;
+
+/** A task's calls to its worker about flags. */
+export interface FlagStore {
+  readonly loadFlags: () => Promise<readonly StoredFlag[]>;
+  /** Null clears the flag. One that is already raised keeps its text and its time. */
+  readonly storeFlag: (id: string, flag: StoredFlag | null) => Promise<void>;
+}
+
+export interface TaskFlagsDeps extends FlagStore {
+  readonly env: ClientEnv;
+  readonly connector: string;
+  /** With its variables unresolved. */
+  readonly config: Config;
+  readonly stopsOnFlag: boolean;
+  readonly redact: (text: string) => string;
+}
+
+export class TaskFlags implements Flags {
+  readonly ids = new Set<string>();
+  /** Null when all flags are stored. Until then, the task stores no offset. */
+  pending: Promise<void> | null = null;
+  readonly #deps: TaskFlagsDeps;
+  readonly #sentMs = new Map<string, number>();
+  readonly #closing = new AbortController();
+  #onStop: (error: Error) => void = () => {};
+
+  constructor(deps: TaskFlagsDeps) {
+    this.#deps = deps;
+  }
+
+  /** Rejects with ConfigError if a flag still stops the task. `onStop` is called when a new one does. */
+  async open(onStop: (error: Error) => void): Promise<void> {
+    const { loadFlags, config, stopsOnFlag } = this.#deps;
+    this.#onStop = onStop;
+    for (const flag of await loadFlags()) {
+      const [option, value] = flag.option ?? [];
+      this.ids.add(flag.id);
+      if (option !== undefined && (config[option] ?? null) !== value) this.clear(flag.id);
+      else if (stopsOnFlag && flag.stops) throw this.#stop(flag);
+    }
+  }
+
+  raise(flag: Flag): void {
+    const { env, config, redact, stopsOnFlag } = this.#deps;
+    const { id, set } = flag;
+    const nowMs = env.clock.monotonicMs();
+    if (nowMs - (this.#sentMs.get(id) ?? Number.NEGATIVE_INFINITY) < repeatMs) return;
+    const isNew = !this.ids.has(id);
+    const stored: StoredFlag = {
+      id,
+      problem: redact(flag.problem).slice(0, problemLengthMax),
+      repair: repairOf(this, flag),
+      since: new Date(env.clock.wallMs()).toISOString(),
+      ...(isNew && stopsOnFlag && { stops: true }),
+      ...(set !== undefined && { option: [set[0], config[set[0]] ?? null] }),
+    };
+    if (isNew) env.log.warn({ flag: id, repair: stored.repair }, stored.problem);
+    this.#store(id, stored);
+    if (stored.stops) {
+      const error = this.#stop(stored);
+      // The connector might catch the error.
+      this.#onStop(error);
+      throw error;
+    }
+    this.ids.add(id);
+    this.#sentMs.set(id, nowMs);
+  }
+
+  clear(id: string): void {
+    this.#sentMs.delete(id);
+    if (this.ids.delete(id)) this.#store(id, null);
+  }
+
+  async stored(): Promise<void> {
+    while (this.pending !== null) await this.pending;
+  }
+
+  command(verb: string, ...words: readonly string[]): string {
+    return connectCommand(this.#deps.connector, verb, words);
+  }
+
+  /** Gives up on the flags that are not stored yet. Whatever waits for them then waits for ever. */
+  close(): void {
+    this.#closing.abort();
+  }
+
+  #stop({ problem, repair }: StoredFlag): ConfigError {
+    const remedy = `To repair it, run: ${repair}. To continue with the flag, run: ${this.command("restart")}`;
+    return new ConfigError(`${problem} ${remedy}`, "errors.stop.on.flag");
+  }
+
+  #store(id: string, flag: StoredFlag | null): void {
+    const { env, storeFlag } = this.#deps;
+    const { signal } = this.#closing;
+    const write = async (): Promise<void> => {
+      for (; !signal.aborted; await sleep(env.clock, retryMs, signal)) {
+        try {
+          return await storeFlag(id, flag);
+        } catch (error) {
+          env.log.warn({ flag: id, reason: fullMessage(error) }, "could not store a flag, retrying");
+        }
+      }
+      await new Promise(() => {});
+    };
+    const pending = (this.pending?.then(write) ?? write()).then(() => {
+      if (this.pending === pending) this.pending = null;
+    });
+    this.pending = pending;
+  }
+}
