@@ -86,7 +86,8 @@ async function startGroup(define: (app: Streams) => object) {
     local.start();
     const responder = new QueryResponder(app.graph, "hash", local);
     handlers.set(ownAddress, (request) => responder.respond(request, signal));
-    const cluster = new ClusterQueries({ clock, instance, local, transport, ownAddress, topology: "hash" });
+    const version = { topology: "hash", signatures: new Map() };
+    const cluster = new ClusterQueries({ clock, instance, local, transport, ownAddress, ...version });
     const revoke = (): void => {
       for (const slot of state.tasks.splice(0)) slot.isClosed = true;
     };

@@ -1,6 +1,6 @@
 // shell: queries over all instances. The group's assignment only suggests which instance to query: a task
 // counts as read when an instance reports that it has read it, and the query retries until that is true of
-// every task.
+// every task. While another version of the application has the tasks, its instances are queried.
 
 import type { Clock } from "../../base/ports/clock.ts";
 import { hasClientCode } from "../../client/core.ts";
@@ -20,17 +20,25 @@ import {
   toTagged,
   writeMessage,
 } from "./query-protocol.ts";
-import { encodeKey, type QueryTarget } from "./query-target.ts";
+import type { QueryRoute } from "./query-routes.ts";
+import { encodeKey, type QueryTarget, type TargetId } from "./query-target.ts";
 import type { RangeQuery } from "./range-query.ts";
 import { mergeScans, type ScannedEntry } from "./task-scan.ts";
 
 export interface ClusterQueriesDeps {
   readonly clock: Clock;
-  readonly instance: Pick<QueriedInstance, "assignmentInfo" | "isAssigned" | "isOtherVersionActive">;
+  readonly instance: Pick<QueriedInstance, "assignmentInfo" | "isAssigned">;
   readonly local: LocalQueries;
   /** Null: other instances cannot be reached. */
   readonly transport: QueryDeps | null;
   readonly ownAddress: string | null;
+  readonly topology: string;
+  readonly signatures: ReadonlyMap<TargetId, string>;
+}
+
+/** A target in the version of the application that has the tasks. */
+interface Route extends QueryRoute {
+  readonly target: QueryTarget;
   readonly topology: string;
 }
 
@@ -40,6 +48,7 @@ const requestMinMs = 1_000;
 const lookupMaxMs = 5_000;
 /** How long the assignment must stay the same before a miss from version 0.1 is trusted. */
 const settleMs = 250;
+const unassignedText = "the instance is waiting for its task assignment";
 
 export class ClusterQueries {
   readonly #deps: ClusterQueriesDeps;
@@ -72,14 +81,15 @@ export class ClusterQueries {
     const own = this.#deps.local.lookUp(target, key);
     if (own.value !== null || target.operator === null) return own.value;
     for (const partition of own.covered) covered.add(partition);
-    const missing = (): number[] => this.#partitionsOf(target).filter((each) => !covered.has(each));
-    const owners = Map.groupBy(missing(), (partition) => this.#addressOf(target, partition));
+    const route = this.#routeOf(target);
+    const missing = (): number[] => partitionsOf(route).filter((each) => !covered.has(each));
+    const owners = Map.groupBy(missing(), (partition) => this.#addressOf(route, partition));
     const failures = new Map<number, unknown>();
     const found = Promise.withResolvers<unknown>();
     const requests = [...owners].map(async ([address, partitions]) => {
       if (address === null) return;
       try {
-        const result = await this.#lookUpAt(address, target, key, partitions, deadline);
+        const result = await this.#lookUpAt(address, route, key, partitions, deadline);
         // A slow or dead instance must not delay the result if another one has the key.
         if (result.value !== null) found.resolve(result.value);
         for (const partition of result.covered) covered.add(partition);
@@ -90,23 +100,24 @@ export class ClusterQueries {
     const value = await Promise.race([found.promise, Promise.all(requests).then(() => null)]);
     const left = missing();
     if (value !== null || left.length === 0) return value;
-    const errors = left.map((partition) => failures.get(partition) ?? this.#unreachable(target, partition));
+    const errors = left.map((partition) => failures.get(partition) ?? this.#unreachable(route, partition));
     throw errors.find((error) => !isTransient(error)) ?? errors[0];
   }
 
   async #lookUpAt(
     address: string,
-    target: QueryTarget,
+    route: Route,
     key: unknown,
     partitions: readonly number[],
     deadline: number,
   ): Promise<Lookup> {
+    const { target } = route;
     const bytes = encodeKey("find", target.label, target.key, key);
-    const request = writeMessage({ kind: "lookup", target: target.id, key: toBase64(bytes) });
+    const request = writeMessage({ kind: "lookup", target: route.id, key: toBase64(bytes) });
     const until = Math.min(deadline, this.#deps.clock.monotonicMs() + lookupMaxMs);
-    const response = await this.#send(address, "/query", request, until);
+    const response = await this.#send(address, route, "/query", request, until);
     if (response.status === 404 && typeof target.id === "number")
-      return this.#lookUpLegacy(address, target, bytes, partitions, until);
+      return this.#lookUpLegacy(address, route, bytes, partitions, until);
     const { value, covered } = readResponse(address, response, readLookupResponse);
     return { value: value === null ? null : decodeValue(target, value), covered };
   }
@@ -117,22 +128,23 @@ export class ClusterQueries {
    */
   async #lookUpLegacy(
     address: string,
-    target: QueryTarget,
+    route: Route,
     key: Uint8Array,
     partitions: readonly number[],
     deadline: number,
   ): Promise<Lookup> {
     const { instance, local } = this.#deps;
+    const { target } = route;
     const { endpoints } = instance.assignmentInfo!;
     for (const delayMs of [0, settleMs]) {
       if (delayMs > 0) await local.pause(delayMs);
-      const response = await this.#send(address, `/rows/${target.id}`, key, deadline);
+      const response = await this.#send(address, route, `/rows/${route.id}`, key, deadline);
       if (response.status === 204) continue;
       const codec = codecFor(target.value, "value", target.label);
       return { value: readResponse(address, response, (body) => codec.decode(body)), covered: [] };
     }
     const isSettled = instance.isAssigned && instance.assignmentInfo?.endpoints === endpoints;
-    const covered = partitions.filter((each) => isSettled && this.#addressOf(target, each) === address);
+    const covered = partitions.filter((each) => isSettled && this.#addressOf(route, each) === address);
     return { value: null, covered };
   }
 
@@ -144,8 +156,22 @@ export class ClusterQueries {
     while (local.isStarting)
       await this.#pauseOrThrow(unavailable("the instance is still starting"), deadline, timeoutMs);
     if (query.target.operator === null) return yield* local.range(query);
-    const scans = this.#partitionsOf(query.target).map((each) => this.#scan(query, each, timeoutMs));
+    const route = await this.#awaitRoute(query.target, deadline, timeoutMs);
+    const scans = partitionsOf(route).map((each) => this.#scan(query, each, timeoutMs));
     yield* mergeScans(query, scans);
+  }
+
+  /** The number of tasks depends on the version that has them, which the first assignment reveals. */
+  async #awaitRoute(target: QueryTarget, deadline: number, timeoutMs: number): Promise<Route> {
+    for (;;) {
+      try {
+        const route = this.#routeOf(target);
+        if (this.#deps.instance.assignmentInfo === null) throw unavailable(unassignedText);
+        return route;
+      } catch (error) {
+        await this.#pauseOrThrow(error, deadline, timeoutMs);
+      }
+    }
   }
 
   /** Follows a task from owner to owner, and continues after the last key that it has returned. */
@@ -177,18 +203,21 @@ export class ClusterQueries {
     deadline: number,
   ): Promise<Page> {
     const { target, onlyKey } = query;
-    const address = this.#addressOf(target, partition);
-    if (address === null) throw this.#unreachable(target, partition);
+    const route = this.#routeOf(target);
+    // A version with fewer tasks has taken over during the query.
+    if (partition >= route.partitions) return { entries: [], isLast: true };
+    const address = this.#addressOf(route, partition);
+    if (address === null) throw this.#unreachable(route, partition);
     const options = Object.entries(query.bounds).filter(([name, value]) => name !== "key" && value !== null);
     const request = writeMessage({
       kind: "scan",
-      target: target.id,
+      target: route.id,
       partition,
       options: toTagged(Object.fromEntries(options)),
       key: onlyKey === null ? null : toBase64(onlyKey),
       after: after === null ? null : [toBase64(after.bytes), after.start, after.end],
     });
-    const response = await this.#send(address, "/query", request, deadline);
+    const response = await this.#send(address, route, "/query", request, deadline);
     const { entries, isLast } = readResponse(address, response, readScanResponse);
     const codec = target.plainKey;
     const decoded = entries.map(([[key, start, end], value]) => ({
@@ -200,42 +229,48 @@ export class ClusterQueries {
 
   // ---- Reaching a task ----
 
-  #partitionsOf(target: QueryTarget): number[] {
-    return Array.from({ length: this.#deps.local.subTopologyOf(target).partitions }, (_, each) => each);
-  }
-
-  #taskOf(target: QueryTarget, partition: number): string {
-    return `${this.#deps.local.subTopologyOf(target).number}_${partition}`;
+  /** Throws STORE_UNAVAILABLE while the tasks belong to a version without this target. */
+  #routeOf(target: QueryTarget): Route {
+    const { instance, local, topology, signatures } = this.#deps;
+    const { number, partitions } = local.subTopologyOf(target);
+    const { topology: leaders = topology, routes = null } = instance.assignmentInfo ?? {};
+    if (leaders === topology) return { target, topology, id: target.id, subTopology: number, partitions };
+    const route = routes?.[signatures.get(target.id) ?? ""];
+    if (route !== undefined) return { ...route, target, topology: leaders };
+    const problem = routes === null ? "query one of those" : `it has no table that matches "${target.label}"`;
+    throw unavailable(`${otherVersionText}; ${problem}`);
   }
 
   /** Null if no other instance is known to serve the task. */
-  #addressOf(target: QueryTarget, partition: number): string | null {
+  #addressOf(route: Route, partition: number): string | null {
     const { instance, transport, ownAddress } = this.#deps;
-    // The task names of another topology mean other tasks.
-    if (instance.isOtherVersionActive) return null;
-    const address = instance.assignmentInfo?.endpoints[this.#taskOf(target, partition)] ?? null;
+    const address = instance.assignmentInfo?.endpoints[taskOf(route, partition)] ?? null;
     return transport === null || address === ownAddress ? null : address;
   }
 
   /** Explains why no instance has responded for a task. */
-  #unreachable(target: QueryTarget, partition: number): StreamsError {
+  #unreachable(route: Route, partition: number): StreamsError {
     const { instance, local } = this.#deps;
-    const task = this.#taskOf(target, partition);
-    const subject = `task ${task} of "${target.label}"`;
-    if (local.owns(target, partition)) return unavailable(`${subject} is still restoring its state`);
-    if (instance.isOtherVersionActive)
-      return unavailable(`${otherVersionText}; query one of those instances`);
-    if (!instance.isAssigned) return unavailable("the instance is waiting for its task assignment");
+    const task = taskOf(route, partition);
+    const subject = `task ${task} of "${route.target.label}"`;
+    if (local.owns(route.target, partition)) return unavailable(`${subject} is still restoring its state`);
+    if (!instance.isAssigned) return unavailable(unassignedText);
     if (instance.assignmentInfo?.endpoints[task] !== undefined)
       return unavailable(`${subject} is moving between instances or restoring its state`);
     const remedy = "give all instances the option queryAddress";
     return unavailable(`${subject} belongs to an instance that does not answer queries; ${remedy}`);
   }
 
-  #send(address: string, route: string, body: Uint8Array, deadline: number): Promise<QueryResponse> {
-    const { clock, transport, topology } = this.#deps;
+  #send(
+    address: string,
+    { topology }: Route,
+    path: string,
+    body: Uint8Array,
+    deadline: number,
+  ): Promise<QueryResponse> {
+    const { clock, transport } = this.#deps;
     const timeoutMs = Math.max(requestMinMs, Math.min(2 ** 31 - 1, deadline - clock.monotonicMs()));
-    return transport!.send(address, { path: `${route}?topology=${topology}`, body }, timeoutMs);
+    return transport!.send(address, { path: `${path}?topology=${topology}`, body }, timeoutMs);
   }
 
   async #pauseOrThrow(error: unknown, deadline: number, timeoutMs: number): Promise<void> {
@@ -248,6 +283,14 @@ export class ClusterQueries {
 interface Page {
   readonly entries: Iterable<ScannedEntry> | AsyncIterable<ScannedEntry>;
   readonly isLast: boolean;
+}
+
+function partitionsOf({ partitions }: Route): number[] {
+  return Array.from({ length: partitions }, (_, each) => each);
+}
+
+function taskOf({ subTopology }: Route, partition: number): string {
+  return `${subTopology}_${partition}`;
 }
 
 function isTransient(error: unknown): error is Error {

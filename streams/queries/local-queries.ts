@@ -14,7 +14,7 @@ import { mergeScans, type ScannedEntry, scanTask } from "./task-scan.ts";
 
 export type QueriedInstance = Pick<
   StreamsInstance,
-  "tasks" | "plan" | "assignmentInfo" | "globals" | "disk" | "isAssigned" | "isOtherVersionActive"
+  "tasks" | "plan" | "assignmentInfo" | "globals" | "disk" | "isAssigned"
 >;
 
 export interface Lookup {

@@ -11,6 +11,7 @@ import { ClusterQueries } from "../queries/cluster-queries.ts";
 import { LocalQueries } from "../queries/local-queries.ts";
 import type { QueryDeps } from "../queries/query-protocol.ts";
 import { QueryResponder } from "../queries/query-responder.ts";
+import { signaturesOf } from "../queries/query-routes.ts";
 import {
   bindTarget,
   encodeKey,
@@ -102,7 +103,8 @@ export class RunningStreams implements AsyncDisposable {
     this.#app = app;
     this.#instance = instance;
     this.#local = local;
-    this.#cluster = new ClusterQueries({ clock, instance, local, transport, ownAddress, topology });
+    const version = { topology, signatures: signaturesOf(app.graph) };
+    this.#cluster = new ClusterQueries({ clock, instance, local, transport, ownAddress, ...version });
     this.#rates = new TopicRates(clock);
     this.ended = this.#run(
       transport,

@@ -7,6 +7,7 @@ import { describeOperators } from "../../plan/picture.ts";
 import type { Plan } from "../../plan/plan.ts";
 import { inputTopicsOf } from "../../plan/plan.ts";
 import { publishedTopology } from "../../plan/published-topology.ts";
+import { routesOf } from "../../queries/query-routes.ts";
 import type { StateFolder } from "../restore/state-folder.ts";
 import type { StreamsSettings } from "../run-options.ts";
 import { isolationOf } from "../run-options.ts";
@@ -59,6 +60,7 @@ export function createMember(deps: MemberDeps & MemberCallbacks): ConsumerClient
   const assignor = tasksAssignor(plan, {
     standbyReplicas,
     steps: publishedTopology(app),
+    routes: () => routesOf(app.graph, plan),
     info: () => ({
       ...view,
       instance: folder.instance,

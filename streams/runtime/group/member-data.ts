@@ -3,6 +3,7 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { hashOf } from "../../plan/picture.ts";
 import type { PublishedTopology } from "../../plan/published-topology.ts";
+import type { QueryRoutes } from "../../queries/query-routes.ts";
 
 /** What a member sends to the leader. */
 export interface MemberInfo {
@@ -34,6 +35,8 @@ export interface AssignmentInfo {
   readonly moves: readonly string[];
   /** The query server of each task's owner. */
   readonly endpoints: Readonly<Record<string, string>>;
+  /** For a member with another topology: where the leader's has its tables. Null if it does not say. */
+  readonly routes: QueryRoutes | null;
   /** The `viewOf` the member that this assignment was made for; null if the leader does not send it. */
   readonly view: string | null;
   /** True if it has to revoke tasks and then rejoin, so that their new owners get them. */
@@ -80,6 +83,7 @@ export function decodeAssignment(bytes: Uint8Array | null): AssignmentInfo {
     copies: read?.copies ?? [],
     moves: read?.moves ?? [],
     endpoints: read?.endpoints ?? {},
+    routes: read?.routes ?? null,
     view: read?.view ?? null,
     handsOver: read?.handsOver ?? false,
     steps: read?.steps ?? null,

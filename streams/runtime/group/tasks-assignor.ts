@@ -13,6 +13,7 @@ import {
 } from "../../../client/core.ts";
 import type { Plan } from "../../plan/plan.ts";
 import type { PublishedTopology } from "../../plan/published-topology.ts";
+import type { QueryRoutes } from "../../queries/query-routes.ts";
 import {
   type AssignmentInfo,
   decodeAssignment,
@@ -29,6 +30,7 @@ interface AssignorDeps {
   /** The number of standby replicas per task. */
   readonly standbyReplicas: number;
   readonly steps: PublishedTopology | null;
+  routes(): QueryRoutes;
   onJoin(): void;
   onAssignmentInfo(assignmentInfo: AssignmentInfo, partitions: readonly TopicPartition[]): void;
 }
@@ -88,11 +90,13 @@ export function tasksAssignor(plan: Plan, deps: AssignorDeps): Assignor {
     },
     assignmentData: (memberId) => {
       const info = infos.get(memberId) ?? null;
+      const { topology } = deps.info();
       return encodeAssignment({
-        topology: deps.info().topology,
+        topology,
         copies: last?.standbys.get(memberId) ?? [],
         moves: last?.warmUps.get(memberId) ?? [],
         endpoints,
+        routes: info === null || info.topology === topology ? null : deps.routes(),
         view: info === null ? null : viewOf(info),
         handsOver: handingOver.has(memberId),
         steps: memberId === infos.keys().next().value ? deps.steps : null,

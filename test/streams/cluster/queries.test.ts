@@ -25,17 +25,27 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
+const topicsOf = (id: string) =>
+  ["in", "names"].map((name) => topic(`${id}-${name}`, { key: int32(), value: int64() }));
+
 /** Defines an application and writes one record per key to its input. */
 async function prepare(id: string) {
-  const input = topic(`${id}-in`, { key: int32(), value: int64() });
-  const names = topic(`${id}-names`, { key: int32(), value: int64() });
-  await cluster.admin().createTopics([input, names].map(({ name }) => ({ name, partitions: 4 })));
+  await cluster.admin().createTopics(topicsOf(id).map(({ name }) => ({ name, partitions: 4 })));
   const producer = cluster.producer();
-  for (const to of [input, names])
+  for (const to of topicsOf(id))
     await Promise.all(keys.map((key) => producer.send({ topic: to, key, value: key, timestamp: 1_500 })));
+  return define(id);
+}
+
+/** In the newer version, all operators and sub-topologies have other numbers. */
+function define(id: string, isNewer = false) {
+  const [input, names] = topicsOf(id);
   const app = new Streams(id);
-  const stream = app.stream(input);
+  const added = isNewer ? app.table(topicsOf("other")[0]!, { name: "added" }).mapValues(String) : null;
+  const stream = app.stream(input!);
   const counts = stream.groupByKey().count("counts");
+  const edited = counts.mapValues<string>(isNewer ? () => "after" : () => "before");
+  const doubled = counts.mapValues((count) => 2 * count);
   const windowed = stream
     .groupByKey()
     .window(tumbling({ sizeMs: 1_000 }))
@@ -51,7 +61,7 @@ async function prepare(id: string) {
         stores.byValue.set(0, partition);
       },
   });
-  const global = app.globalTable(names);
+  const global = app.globalTable(names!);
   const start = async (options: Partial<StreamsOptions> = {}) => {
     const queryAddress = `127.0.0.1:${await freeFirstPort("127.0.0.1", 1)}`;
     const own = { bootstrap: cluster.bootstrap, stateFolder: folder, queryAddress, sessionTimeoutMs: 6_000 };
@@ -59,7 +69,7 @@ async function prepare(id: string) {
   };
   const committed = async (): Promise<number> =>
     (await cluster.admin().listGroupOffsets(id)).reduce((sum, { offset }) => sum + offset, 0);
-  return { counts, windowed, byValue, global, start, committed };
+  return { counts, edited, doubled, added, windowed, byValue, global, start, committed };
 }
 
 describe("queries of a running application", { timeout: 120_000 }, () => {
@@ -99,6 +109,33 @@ describe("queries of a running application", { timeout: 120_000 }, () => {
       hasLeft = true;
     });
     await Promise.all([watch(), change]);
+  });
+
+  it("reach the version that has the tasks during a rolling upgrade", async () => {
+    const { start, committed, ...older } = await prepare("upgraded");
+    const { start: startNewer, counts, doubled, windowed, byValue, edited, added } = define("upgraded", true);
+    await cluster.createTopic("other-in", { configs: { "cleanup.policy": "compact" } });
+    await using first = await start();
+    await expect.poll(committed, within).toBe(keys.length);
+    await using second = await startNewer();
+    await second.ready();
+    const expectEverything = async (): Promise<void> => {
+      const patiently = { timeoutMs: 60_000 };
+      const found = [counts, doubled].map((table) => second.find(table, 3, patiently));
+      expect(await Promise.all([...found, second.find(byValue, 103, patiently)])).toEqual([1, 2, 3]);
+      expect(await second.find(counts, 999, patiently)).toBeNull();
+      expect(await Array.fromAsync(second.findRange(doubled, patiently))).toEqual(
+        keys.map((key) => [key, 2]),
+      );
+      expect(await Array.fromAsync(second.findWindows(windowed, patiently))).toHaveLength(keys.length);
+    };
+    await expectEverything();
+    expect([second.tasks(), await first.find(older.edited, 3)]).toEqual([[], "before"]);
+    for (const table of [edited, added!])
+      await expect(second.find(table, 3, { timeoutMs: 0 })).rejects.toThrow("has no table that matches");
+    await Promise.all([first.close(), expectEverything()]);
+    await expectEverything();
+    expect(await second.find(edited, 3, { timeoutMs: 60_000 })).toBe("after");
   });
 
   it("fail or wait until a restarted instance is ready, and fail once it is closed", async () => {
