@@ -1,5 +1,6 @@
 // test: every setting of a transform, predicate or converter is honoured or reported.
 import { expect, it } from "vitest";
+import { type Flag, unstoredFlags } from "../flags.ts";
 import type { Config } from "../options.ts";
 import { RecordPath } from "../task/record-path.ts";
 import { transforms } from "../transforms/known-transforms.ts";
@@ -112,4 +113,22 @@ it.each([
   ],
 ])("%s hides what it should in %j", (text, value) => {
   expect(JSON.stringify(transformed(text, value))).not.toContain("4111");
+});
+
+it.each([
+  ["unix.precision", "seconds", 1_706_659_200, 1_706_659_200, 1_706_659_200_000],
+  ["two.digit.year.start", "1950", "55", Date.UTC(2055, 0), Date.UTC(1955, 0)],
+])("TimestampConverter flags a guess until %s is set", (option, setting, value, guess, settled) => {
+  const flags: Flag[] = [];
+  const convert = (more: Config): unknown => {
+    const given = configOf(
+      "transforms=t t.type=TimestampConverter$Value t.target.type=Timestamp t.format=yy",
+    );
+    const collected = unstoredFlags((_problem, flag) => flags.push(flag));
+    const steps = readRecordSteps({ ...given, ...more }, { config: {}, transforms }, collected);
+    return new RecordPath(steps, "t").fromSource({ value })!.value;
+  };
+  const key = `transforms.t.${option}`;
+  expect([convert({}), convert({ [key]: setting })]).toEqual([new Date(guess), new Date(settled)]);
+  expect(flags).toMatchObject([{ id: expect.stringContaining(`:${key}`), set: [key, setting] }]);
 });

@@ -9,7 +9,9 @@ import {
   jsonClass,
 } from "../data/converters.ts";
 import { defaultKeyConverter, defaultValueConverter } from "../data/default-converters.ts";
+import type { Raise } from "../data/raise.ts";
 import { ConfigError } from "../errors.ts";
+import { type Flags, unstoredFlags } from "../flags.ts";
 import { type Config, flag, type OptionTable, readOptions, text, throwFirstProblem } from "../options.ts";
 import type { Predicate, Transform } from "../record.ts";
 import { findClass, predicates, transforms } from "../transforms/known-transforms.ts";
@@ -46,6 +48,7 @@ export interface RecordSteps {
 }
 
 type Warnings = Map<string, string>;
+type Reports = { readonly warnings: Warnings; readonly flags: Flags };
 
 /** The settings that start with `prefix`, without it. */
 export function subConfig(config: Config, prefix: string): Config {
@@ -84,6 +87,16 @@ function withFullKeys<T>(prefix: string, fallback: string, create: () => T): T {
   }
 }
 
+/** Gives a step's option its full key, also where the flag's id ends with it. */
+function raiseFor(flags: Flags, prefix: string): Raise {
+  return (flag) => {
+    if (flag.set === undefined) return flags.raise(flag);
+    const [option, value] = flag.set;
+    const id = flag.id.replace(`:${option}`, () => `:${prefix}${option}`);
+    flags.raise({ ...flag, id, set: [prefix + option, value] });
+  };
+}
+
 /**
  * The worker's settings that a connector inherits. If it changes the address or the TLS settings of a
  * converter's registry, it gets only the trust store, so that the worker's login reaches no other server.
@@ -101,7 +114,12 @@ function inheritedSettings(worker: Config, connector: Config, prefix: string): C
  * The converter that the connector names, or else the worker's. The connector's converter options apply in
  * both cases, although Kafka ignores them in the second.
  */
-function converterFor(part: ConverterPart, connector: Config, worker: Config, warnings: Warnings): Converter {
+function converterFor(
+  part: ConverterPart,
+  connector: Config,
+  worker: Config,
+  { warnings, flags }: Reports,
+): Converter {
   const option = `${part}.converter`;
   const prefix = `${option}.`;
   const config = connector[option]?.trim()
@@ -119,7 +137,7 @@ function converterFor(part: ConverterPart, connector: Config, worker: Config, wa
   }
   const type = findConverter(className ?? jsonClass, option);
   const { values } = checkedOptions(type.options, className === null ? connector : config, prefix, warnings);
-  return withFullKeys(prefix, option, () => type.create(values, part));
+  return withFullKeys(prefix, option, () => type.create(values, part, raiseFor(flags, prefix)));
 }
 
 /** The aliases in the list `transforms` or `predicates`. Throws ConfigError. */
@@ -167,7 +185,7 @@ function readTransform(
   config: Config,
   name: string,
   known: ReadonlyMap<string, TransformType>,
-  warnings: Warnings,
+  { warnings, flags }: Reports,
 ): StepWithMask {
   const prefix = `transforms.${name}.`;
   const [className, type] = typeOf(known, config, prefix);
@@ -187,7 +205,9 @@ function readTransform(
   const warn = (option: string, message: string): void => {
     warnings.set(prefix + option, `${prefix}${option} ${message}`);
   };
-  const apply = withFullKeys(prefix, `${prefix}type`, () => type.create(values, warn));
+  const apply = withFullKeys(prefix, `${prefix}type`, () =>
+    type.create(values, warn, raiseFor(flags, prefix)),
+  );
   const mask = maskOf(type, values, prefix);
   return {
     name,
@@ -264,17 +284,22 @@ function checkUnlisted(config: Config, list: "transforms" | "predicates", warnin
 }
 
 /** Throws ConfigError, whose `option` is the setting at fault. */
-export function readRecordSteps(connector: Config, worker: StepsContext): RecordSteps {
+export function readRecordSteps(
+  connector: Config,
+  worker: StepsContext,
+  flags = unstoredFlags(),
+): RecordSteps {
   const warnings: Warnings = new Map();
-  const key = converterFor("key", connector, worker.config, warnings);
-  const value = converterFor("value", connector, worker.config, warnings);
-  const header = converterFor("header", connector, worker.config, warnings);
+  const reports = { warnings, flags };
+  const key = converterFor("key", connector, worker.config, reports);
+  const value = converterFor("value", connector, worker.config, reports);
+  const header = converterFor("header", connector, worker.config, reports);
   const conditions = new Map(
     namesIn(connector, "predicates").map((name) => [name, readPredicate(connector, name, warnings)]),
   );
   const names = namesIn(connector, "transforms");
   const steps = names
-    .map((name) => readTransform(connector, name, worker.transforms, warnings))
+    .map((name) => readTransform(connector, name, worker.transforms, reports))
     .map((step, _index, all) => withCondition(withMaskCheck(step, all), connector, conditions));
   checkUnlisted(connector, "transforms", warnings);
   checkUnlisted(connector, "predicates", warnings);

@@ -1,6 +1,7 @@
 // port: what turns the bytes of a topic into values and back. converters.ts has the classes.
 import type { SchemaRegistryOptions, SchemaSource } from "../../client/core.ts";
 import type { OptionTable } from "../options.ts";
+import type { Raise } from "./raise.ts";
 import type { Data } from "./schema.ts";
 
 export interface ReadContext {
@@ -38,5 +39,5 @@ export interface ConverterType {
   readonly options: OptionTable;
   /** Throws ConfigError. */
   // biome-ignore lint/suspicious/noExplicitAny: each type has its own options.
-  readonly create: (options: any, part: ConverterPart) => Converter;
+  readonly create: (options: any, part: ConverterPart, raise?: Raise) => Converter;
 }

@@ -20,6 +20,7 @@ import { jsonFormText } from "./json-form.ts";
 import { dateCount } from "./json-payload.ts";
 import { schemaFromJson } from "./json-schema.ts";
 import { fitFloat, fitInteger, isFloatType, roundToFloat32, typeMismatch } from "./numbers.ts";
+import type { Raise } from "./raise.ts";
 import { registryConverters } from "./registry/converter-classes.ts";
 import { type Data, exactNumber, isNull, kindOf, type Schema, type SchemaType } from "./schema.ts";
 import { isStructured, keyText, valueText } from "./value-text.ts";
@@ -224,7 +225,7 @@ export function findConverter(className: string, option: string): ConverterType 
 }
 
 /** `option` is `key.converter`, `value.converter` or `header.converter`. Throws ConfigError. */
-export function createConverter(className: string, config: Config, option: string): Converter {
+export function createConverter(className: string, config: Config, option: string, raise?: Raise): Converter {
   const type = findConverter(className, option);
-  return type.create(requireOptions(type.options, config), option.split(".")[0] as ConverterPart);
+  return type.create(requireOptions(type.options, config), option.split(".")[0] as ConverterPart, raise);
 }

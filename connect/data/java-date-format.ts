@@ -2,6 +2,7 @@
 // calendar is Gregorian for all years, whereas SimpleDateFormat switches to the Julian one before 1582.
 import { ConfigError, DataError } from "../errors.ts";
 import { civilFromDays, dayMs, daysFromCivil } from "./calendar.ts";
+import { stop } from "./raise.ts";
 
 /**
  * Kafka's transforms use SimpleDateFormat, in which Y is the week-based year, u the day of the week, and
@@ -50,11 +51,13 @@ export interface DateChoices {
 }
 
 /** `start` is the value of `option`. Without it, Java and POSIX disagree about the years from 50 to 69. */
-export function fullYear(twoDigits: number, start: number | null, option: string): number {
+export function fullYear(twoDigits: number, start: number | null, option: string, raise = stop): number {
   if (start !== null) return start + modulo(twoDigits - start, 100);
-  if (twoDigits < 50 || twoDigits >= 70) return twoDigits + (twoDigits < 50 ? 2000 : 1900);
-  const problem = `The year ${twoDigits} can be 19${twoDigits} or 20${twoDigits}`;
-  throw new ConfigError(`${problem}. Set ${option} to the earliest year of the data, such as 1930.`, option);
+  if (twoDigits >= 50 && twoDigits < 70) {
+    const problem = `The years 50 to 69 count as 2050 to 2069 without ${option}, but may mean 1950 to 1969.`;
+    raise({ id: `two-digit-year:${option}`, problem, set: [option, "1950"] });
+  }
+  return twoDigits + (twoDigits < 70 ? 2000 : 1900);
 }
 
 /** Throws ConfigError. */

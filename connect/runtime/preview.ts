@@ -79,7 +79,7 @@ export async function previewConnector(
   const warn = (message: string): void => void warnings.add(redact(message));
   const caches: SchemaCache[] = [];
   try {
-    const steps = readRecordSteps(config, worker);
+    const steps = readRecordSteps(config, worker, unstoredFlags(warn));
     for (const { registry } of [steps.key, steps.value]) {
       if (registry === undefined) continue;
       caches.push(openRegistry(env, worker.connection, settings, registry));

@@ -81,7 +81,7 @@ export function startTask(
       connection: context.connection,
       task,
       settings,
-      steps: readRecordSteps(config, context),
+      steps: readRecordSteps(config, context, flags),
       worker: context.config,
       partitions: spec.partitions.map((partition) => revealPartition(partition, config)),
       offsetsTopic: context.offsetsTopic,

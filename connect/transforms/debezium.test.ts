@@ -1,5 +1,5 @@
 // test: Debezium's transforms, with and without schemas.
-import { describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
 import { optionalStruct } from "../../test/connect/struct.ts";
 import { debezium } from "../data/logical-types.ts";
 import type { Schema } from "../data/schema.ts";
@@ -7,10 +7,15 @@ import { type Config, requireOptions } from "../options.ts";
 import type { ConnectRecord } from "../record.ts";
 import { debeziumTypes } from "./debezium.ts";
 
+let flags: string[];
+beforeEach(() => {
+  flags = [];
+});
+
 const [unwrap, route] = debeziumTypes.map(
   ([, type]) =>
     (config: Config, record: ConnectRecord) =>
-      type.create(requireOptions(type.options, config))(record),
+      type.create(requireOptions(type.options, config), undefined, ({ id }) => flags.push(id))(record),
 ) as [Apply, Apply];
 type Apply = (config: Config, record: ConnectRecord) => ConnectRecord | null;
 
@@ -106,12 +111,22 @@ describe("ExtractNewRecordState", () => {
     expect(() => unwrap({ "route.by.field": "regio" }, event("c"))).toThrow(/no column "regio"/);
   });
 
-  it("stops at a delete that lacks the column to route by, unless deletes are dropped", () => {
+  it("flags a delete that lacks the column to route by, unless deletes are dropped", () => {
     const config = { "route.by.field": "region" };
     const keyOnly = event("d", { region: null });
-    expect(() => unwrap(config, keyOnly)).toThrow(/REPLICA IDENTITY FULL/);
+    expect(unwrap(config, keyOnly)).toMatchObject({ topic: "shop.t", value: null });
     expect(unwrap({ ...config, "delete.tombstone.handling.mode": "drop" }, keyOnly)).toBeNull();
     expect(unwrap(config, event("d", { region: null, name: "Ann" }))!.topic).toBe("shop.t");
+    expect(flags).toEqual(["unrouted-delete:shop.t"]);
+  });
+
+  it("flags a truncate, unless deletes follow or an option decides", () => {
+    const headers = [{ key: "__ottla.deletes.follow", value: "true", schema: null }];
+    expect(unwrap({}, { ...event("t"), headers })).toBeNull();
+    expect(unwrap({ "drop.truncates": "true" }, event("t"))).toBeNull();
+    expect(() => unwrap({ "drop.truncates": "false" }, event("t"))).toThrow(/was truncated/);
+    expect(flags).toEqual([]);
+    expect([unwrap({}, event("t")), flags]).toEqual([null, ["truncate:shop.t"]]);
   });
 
   it("passes on the rows of an audit table, and stops at an event whose row is text", () => {
@@ -181,24 +196,23 @@ describe("EventRouter", () => {
     expect(route({}, unwrap({}, event("c"))!)!.topic).toBe("outbox.event.order");
   });
 
-  it("stops at an update that may have changed the event, and at a truncate of unwrapped rows", () => {
-    const stop = (text: string) =>
-      expect.objectContaining({ name: "ConfigError", message: expect.stringContaining(text) });
+  it("flags an update that may have changed the event", () => {
     const update = event("u");
-    expect(() => route({}, update)).toThrow(stop("table.op.invalid.behavior=warn"));
+    expect(route({}, update)).toBeNull();
     const value = update.value as { after: object };
     expect(route({}, { ...update, value: { ...value, before: { ...value.after, n: 0 } } })).toBeNull();
-    expect(() => unwrap({}, event("t"))).toThrow(stop("drop.truncates=true"));
+    expect(flags).toEqual(["outbox-update:shop.t"]);
   });
 
   it("does not take seconds for milliseconds", () => {
     const config = { "table.field.event.timestamp": "n" };
     const seconds = event("c", { n: 1_700_000_000 });
-    expect(() => route(config, seconds)).toThrow(/set table\.field\.event\.timestamp\.unit/);
+    expect(route(config, seconds)!.timestamp).toBe(2);
     expect(route({ ...config, "table.field.event.timestamp.unit": "seconds" }, seconds)!.timestamp).toBe(
       1.7e12,
     );
     expect(route(config, event("c", { n: 1.7e12 }))!.timestamp).toBe(1.7e12);
+    expect(flags).toEqual(["time-unit:table.field.event.timestamp.unit"]);
   });
 
   it("places columns in the envelope, the headers, the partition and the timestamp", () => {

@@ -3,9 +3,10 @@ import { quoted } from "../../base/quoted.ts";
 import { canOnlyBeMillis, floorDivide, tryParseTimestamp } from "../data/calendar.ts";
 import { jsonText, parseJson } from "../data/json-text.ts";
 import { temporalNanos } from "../data/logical-types.ts";
+import { type Raise, stop } from "../data/raise.ts";
 import { asOptional, getField, isObject, kindOf, type Schema } from "../data/schema.ts";
 import { adaptSchema } from "../data/schema-inference.ts";
-import { nanosPer, unixUnit } from "../data/unix-unit.ts";
+import { likelyUnit, nanosPer, unixUnit } from "../data/unix-unit.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { flag, ignored, list, type OptionsOf, oneOf, text, unset } from "../options.ts";
 import { type ConnectRecord, type PartName, schemaOf, withPart } from "../record.ts";
@@ -110,7 +111,7 @@ const unwrapOptions = {
     oneOf("Deprecated. What a delete event becomes; none is a tombstone.", ["none", ...deleteModes], "drop"),
   ),
   "drop.tombstones": flag("Deprecated. Drop the tombstones that follow delete events.", null),
-  "drop.truncates": flag("Drop truncate events, which no row can express, instead of stopping.", false),
+  "drop.truncates": flag("Drop truncate events without a flag (true), or stop at them (false).", null),
   "add.fields": list("Fields of the event to add to the row, such as op,table,source.ts_ms:time.", []),
   "add.headers": list("Fields of the event to add as headers.", []),
   "add.fields.prefix": text("Prefix for the names of added fields.", "__"),
@@ -168,7 +169,11 @@ function hasOnlyKey(row: unknown, key: unknown): boolean {
   return key !== null && known.length <= (isObject(key) ? Object.keys(key).length : 1);
 }
 
-const extractNewRecordState = transform(unwrapOptions, (options) => {
+/** Whether the source follows this truncate event with a delete for each row. */
+export const deletesFollow = ({ headers }: ConnectRecord): boolean =>
+  headers.some(({ key }) => key === "__ottla.deletes.follow");
+
+const extractNewRecordState = transform(unwrapOptions, (options, _warn, raise) => {
   const { deletes, keepsTombstones } = deleteHandling(options);
   const fields = options["add.fields"].map((item) => referenceOf(item, options, "add.fields"));
   const headers = options["add.headers"].map((item) => referenceOf(item, options, "add.headers"));
@@ -184,9 +189,13 @@ const extractNewRecordState = transform(unwrapOptions, (options) => {
     const { valueSchema } = record;
     const isDelete = !isObject(envelope.after);
     const row = isDelete ? envelope.before : envelope.after;
-    if (envelope.op === "t" && deletes !== "drop" && !options["drop.truncates"]) {
-      const remedy = "empty the table's copies, and set drop.truncates=true on ExtractNewRecordState";
-      throw new ConfigError(`${record.topic} has a truncate, which no row can express; ${remedy}`);
+    if (envelope.op === "t" && deletes !== "drop" && !options["drop.truncates"] && !deletesFollow(record)) {
+      (options["drop.truncates"] === false ? stop : raise)({
+        id: `truncate:${record.topic}`,
+        problem:
+          `The table of ${record.topic} was truncated, which no row can express. Delete the old rows from ` +
+          "its copies, or set drop.truncates=true on ExtractNewRecordState if they may stay.",
+      });
     }
     if (typeof (envelope.after ?? envelope.before) === "string") {
       const remedy = "exclude these records from ExtractNewRecordState with a predicate";
@@ -194,20 +203,16 @@ const extractNewRecordState = transform(unwrapOptions, (options) => {
     }
     if (!isObject(row) && envelope.op !== "d") return null;
     if (isDelete && deletes === "drop") return null;
-    if (
-      isDelete &&
-      routeField &&
-      entryOf(null, row, routeField)?.value == null &&
-      hasOnlyKey(row, record.key)
-    ) {
-      throw new ConfigError(
-        `a delete in ${record.topic} has only the row's key, so route.by.field cannot find its topic. Set ` +
-          "REPLICA IDENTITY FULL on the table. To skip the deletes that are already logged, set " +
-          "delete.tombstone.handling.mode=drop on ExtractNewRecordState until they have passed",
-      );
+    const lacksRoute = isDelete && routeField && entryOf(null, row, routeField)?.value == null;
+    const isUnrouted = lacksRoute && hasOnlyKey(row, record.key);
+    if (isUnrouted) {
+      const problem =
+        `Deletes have only the row's key, so route.by.field leaves them in ${record.topic}, and the other ` +
+        "topics keep those rows. Delete them there, and set REPLICA IDENTITY FULL on the table.";
+      raise({ id: `unrouted-delete:${record.topic}`, problem });
     }
     const topic =
-      routeField && isObject(row) ? topicIn(row, routeField).trim() || record.topic : record.topic;
+      (routeField && !isUnrouted && isObject(row) && topicIn(row, routeField).trim()) || record.topic;
     const routed = withHeaders({ ...record, topic }, referenced(headers, envelope, valueSchema));
     if (!isObject(row) || (isDelete && deletes === "tombstone")) {
       return withoutListedFields(withPart(routed, "value", null, null), options);
@@ -255,7 +260,7 @@ const routerOptions = {
   ),
   "table.op.invalid.behavior": unset(
     oneOf(
-      "What to do with an update of the outbox table: warn and error skip it, fatal fails.",
+      "What to do with an update of the outbox table: warn and error skip it without a flag, fatal fails.",
       ["warn", "error", "fatal"],
       "warn",
     ),
@@ -316,8 +321,8 @@ function expanded(payload: FieldEntry, options: RouterOptions): FieldEntry {
   }
 }
 
-/** A number without a logical type counts milliseconds, as in Debezium, unless its unit is given. */
-function timestampIn(column: FieldEntry | null, options: RouterOptions): number | null {
+/** Null for a number of an unclear unit, because retention would delete a record from 1970 at once. */
+function timestampIn(column: FieldEntry | null, options: RouterOptions, raise: Raise): number | null {
   if (column?.value == null) return null;
   const { name, schema, value } = column;
   const nanos = temporalNanos(value, schema) ?? (typeof value === "string" ? tryParseTimestamp(value) : null);
@@ -328,8 +333,9 @@ function timestampIn(column: FieldEntry | null, options: RouterOptions): number 
   const option = "table.field.event.timestamp.unit";
   const unit = options[option] ?? (canOnlyBeMillis(Number(value)) ? "milliseconds" : null);
   if (unit) return Number(floorDivide(BigInt(value as number) * nanosPer(unit), 1_000_000n));
-  const problem = `as milliseconds, the column ${quoted(name)} is not between the years 1973 and 5138`;
-  throw new ConfigError(`${problem}; set ${option} on EventRouter`, option);
+  const problem = `The unit of the column ${quoted(name)} is unclear, so events get the time of their change.`;
+  raise({ id: `time-unit:${option}`, problem, set: [option, likelyUnit(Number(value))] });
+  return null;
 }
 
 function integerIn(column: FieldEntry | null): number | null {
@@ -344,7 +350,7 @@ function keepsPayload({ before, after }: Fields, options: RouterOptions): boolea
   return old?.value != null && jsonText(old.value) === jsonText(now?.value ?? null);
 }
 
-const eventRouter = transform(routerOptions, (options, warn) => {
+const eventRouter = transform(routerOptions, (options, warn, raise) => {
   const placements = options["table.fields.additional.placement"].map(placementOf);
   const pattern = javaPattern(options["route.topic.regex"], "route.topic.regex");
   const route = pattern.replacer(options["route.topic.replacement"], "route.topic.replacement");
@@ -356,10 +362,8 @@ const eventRouter = transform(routerOptions, (options, warn) => {
     if (envelope?.op === "u" && onUpdate === "fatal")
       throw new DataError("a row of the outbox table was updated");
     if (envelope?.op === "u" && onUpdate === null && !keepsPayload(envelope, options)) {
-      const remedy = "set table.op.invalid.behavior=warn on EventRouter to skip updates";
-      throw new ConfigError(
-        `a row of ${record.topic} was updated, but only inserts become events; ${remedy}`,
-      );
+      const problem = `An update in ${record.topic} was skipped, because only inserts become events.`;
+      raise({ id: `outbox-update:${record.topic}`, problem, set: ["table.op.invalid.behavior", "warn"] });
     }
     // Outbox rows are usually deleted right away. Only their insertion is an event.
     if (record.value === null || (envelope !== null && envelope.op !== "c" && envelope.op !== "r"))
@@ -391,7 +395,7 @@ const eventRouter = transform(routerOptions, (options, warn) => {
     const id = { ...column("table.field.event.id"), name: "id" };
     const key = column("table.field.event.key");
     const optional = (option: ColumnOption): FieldEntry | null => (options[option] ? column(option) : null);
-    const time = timestampIn(optional("table.field.event.timestamp"), options);
+    const time = timestampIn(optional("table.field.event.timestamp"), options, raise);
     let value: Omit<FieldEntry, "name"> = payload;
     if (options["route.tombstone.on.empty.payload"] && String(given.value ?? "").trim() === "") {
       value = { schema: null, value: null };

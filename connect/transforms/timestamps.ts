@@ -4,6 +4,7 @@ import { dayNanos, floorDivide } from "../data/calendar.ts";
 import { type DateChoices, fullYear, JavaDateFormat } from "../data/java-date-format.ts";
 import { dateOrCount, temporalNanos, temporalText } from "../data/logical-types.ts";
 import { fitInteger, isNumeric, toDecimal } from "../data/numbers.ts";
+import type { Raise } from "../data/raise.ts";
 import { dateSchema, kindOf, type Schema, timeSchema, timestampSchema } from "../data/schema.ts";
 import { nanosPer, type UnixUnit, unitNanos, unixUnit } from "../data/unix-unit.ts";
 import { ConfigError, DataError } from "../errors.ts";
@@ -30,6 +31,7 @@ interface Conversion {
   readonly format: JavaDateFormat | null;
   readonly choices: DateChoices;
   readonly unit: UnixUnit | null;
+  readonly raise: Raise;
 }
 
 /** Throws ConfigError. */
@@ -42,7 +44,11 @@ function dateFormat(pattern: string, option: string): JavaDateFormat {
 }
 
 /** Nanoseconds since 1970. A logical type decides the unit, whatever `unix.precision` says. */
-function readTime(schema: Schema | null, value: unknown, { format, choices, unit }: Conversion): bigint {
+function readTime(
+  schema: Schema | null,
+  value: unknown,
+  { format, choices, unit, raise }: Conversion,
+): bigint {
   const nanos = temporalNanos(value, schema);
   if (nanos !== null) return nanos;
   if (typeof value === "string") {
@@ -57,7 +63,7 @@ function readTime(schema: Schema | null, value: unknown, { format, choices, unit
   if (!isNumeric(value)) throw new DataError(`TimestampConverter does not support ${kindOf(value)}`);
   const { unscaled, scale } = toDecimal(value);
   if (Math.abs(scale) > 400) throw new DataError(`${quoted(String(value))} is not a Unix time`);
-  const perUnit = unitNanos(Number(String(value)), unit, "unix.precision");
+  const perUnit = unitNanos(Number(String(value)), unit, "unix.precision", raise);
   return (unscaled * perUnit * 10n ** BigInt(Math.max(-scale, 0))) / 10n ** BigInt(Math.max(scale, 0));
 }
 
@@ -82,15 +88,15 @@ const timestampConverterTypes = forParts(
     "two.digit.year.start": integer("The earliest year that yy can stand for.", null),
     ...replacesNull,
   },
-  (options, part) => {
+  (options, part, _warn, raise) => {
     const target = options["target.type"];
     const format = options.format.trim() === "" ? null : dateFormat(options.format, "format");
     if (target === "string" && format === null) throw new ConfigError(formatRequired, "format");
     const choices: DateChoices = {
-      year: (digits) => fullYear(digits, options["two.digit.year.start"], "two.digit.year.start"),
+      year: (digits) => fullYear(digits, options["two.digit.year.start"], "two.digit.year.start", raise),
       allowsRest: true,
     };
-    const conversion: Conversion = { target, format, choices, unit: options["unix.precision"] };
+    const conversion: Conversion = { target, format, choices, unit: options["unix.precision"], raise };
     const required: Schema = targetSchemas[target];
     const optional: Schema = { ...required, optional: true };
     const convert = (schema: Schema | null, value: unknown): { schema: Schema | null; value: unknown } => ({

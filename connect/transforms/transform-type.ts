@@ -1,6 +1,7 @@
 // core: how a transform or predicate is defined: its options, and a function that is applied to each record.
 
 import { jsonFormText } from "../data/json-form.ts";
+import { type Raise, stop } from "../data/raise.ts";
 import { kindOf, type Schema } from "../data/schema.ts";
 import { adaptSchema } from "../data/schema-inference.ts";
 import { ConfigError } from "../errors.ts";
@@ -20,7 +21,7 @@ export function invalidValue(value: string, option: string, reason: string): Con
 export interface TransformType {
   readonly options: OptionTable;
   // biome-ignore lint/suspicious/noExplicitAny: each type has its own options.
-  readonly create: (options: any, warn?: Warn) => Transform;
+  readonly create: (options: any, warn?: Warn, raise?: Raise) => Transform;
   /**
    * Set for transforms that can mask or remove data; returns whether these options do. An unknown option of
    * such a transform is an error, and so is leaving it out of the `transforms` list.
@@ -45,9 +46,9 @@ export interface PredicateType {
  */
 export function transform<T extends OptionTable>(
   options: T,
-  create: (options: OptionsOf<T>, warn: Warn) => Transform,
+  create: (options: OptionsOf<T>, warn: Warn, raise: Raise) => Transform,
 ): TransformType {
-  return { options, create: (given, warn = () => {}) => create(given, warn) };
+  return { options, create: (given, warn = () => {}, raise = stop) => create(given, warn, raise) };
 }
 
 export function predicate<T extends OptionTable>(
@@ -61,11 +62,11 @@ export function predicate<T extends OptionTable>(
 export function forParts<T extends OptionTable>(
   name: string,
   options: T,
-  create: (options: OptionsOf<T>, part: PartName, warn: Warn) => Transform,
+  create: (options: OptionsOf<T>, part: PartName, warn: Warn, raise: Raise) => Transform,
   removesData?: (options: OptionsOf<T>) => boolean,
 ): [string, TransformType][] {
   const variant = (part: PartName): TransformType => ({
-    ...transform(options, (given, warn) => create(given, part, warn)),
+    ...transform(options, (given, warn, raise) => create(given, part, warn, raise)),
     ...(removesData === undefined ? {} : { removesData }),
   });
   return [

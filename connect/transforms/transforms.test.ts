@@ -41,13 +41,6 @@ it.each<[Config, unknown, Schema | null, unknown]>([
   expect(run("TimestampConverter", config, value, schema)).toEqual(expected);
 });
 
-it("TimestampConverter asks for the unit of a number that may be seconds", () => {
-  const config = { "target.type": "Timestamp" };
-  expect(() => run("TimestampConverter", config, 1706659200)).toThrow("Set unix.precision");
-  const settled = { ...config, "unix.precision": "milliseconds" };
-  expect(run("TimestampConverter", settled, 1706659200)).toEqual(new Date(1706659200));
-});
-
 it("TimestampConverter refuses a time that its target cannot hold", () => {
   const config = { ...nanos, "target.type": "unix" };
   expect(() => run("TimestampConverter", config, new Date("2300-01-01"))).toThrow("does not fit");

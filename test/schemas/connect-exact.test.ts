@@ -1,10 +1,10 @@
-// test: the registry converters neither drop, round nor mislabel a value, and stop only if they must.
+// test: the registry converters mislabel no value, and drop or round none without a flag.
 import { expect, it } from "vitest";
 import { createConverter } from "../../connect/data/converters.ts";
 import { jsonFormText } from "../../connect/data/json-form.ts";
 import { avroWriter } from "../../connect/data/registry/avro-mapping.ts";
 import { type Data, Decimal, type Schema } from "../../connect/data/schema.ts";
-import { ConfigError } from "../../connect/errors.ts";
+import type { Flag } from "../../connect/flags.ts";
 import type { Config } from "../../connect/options.ts";
 import { optionalStruct } from "../connect/struct.ts";
 import { converterOn, ListedSchemas, readPayload } from "./converter-cases.ts";
@@ -24,36 +24,46 @@ const nested = (name: string, parts: Record<string, Data & { schema: Schema }>):
   value: Object.fromEntries(Object.entries(parts).map(([key, own]) => [key, own.value])),
 });
 const latest = { "auto.register.schemas": "false", "use.latest.version": "true" };
+const flags: string[] = [];
+const raise = ({ id }: Flag): void => void flags.push(id);
 const sourceName = "io.debezium.connector.postgresql.Source";
 
-it("a value that the registered Avro schema has no field for stops a source", async () => {
+it("a value that the registered Avro schema has no field for is flagged", async () => {
   const registry = new ListedSchemas();
   const event = (after: Record<string, unknown>, source = {}): Data =>
     nested("t.Envelope", { after: row(after), source: row({ db: "d", ...source }, sourceName) });
   await converterOn(registry, "AvroConverter").write(event({ id: "1" }));
-  const write = (data: Data) => converterOn(registry, "AvroConverter", latest).write(data);
+  const write = (data: Data) => converterOn(registry, "AvroConverter", latest, raise).write(data);
   await write(event({ id: "1", email: null }, { ts_ns: "1" }));
   const wider = event({ id: "1", email: "a@b" });
-  await expect(write(wider)).rejects.toThrow(ConfigError);
+  expect(String(await write(wider))).not.toContain("a@b");
   await converterOn(registry, "AvroConverter").write(wider);
   expect(String(await write(wider))).toContain("a@b");
+  expect(flags.splice(0)).toEqual(["lost-field:t-value"]);
 });
 
-it("a JSON number that a double would round stops a sink", async () => {
+it("a JSON number that a double rounds is flagged", async () => {
   const through = async (number: string, config: Config = {}, more = {}): Promise<string> => {
     const schema = JSON.stringify({ type: "object", properties: { n: { type: "number", ...more } } });
     const json = { type: "JSON", text: schema, imports: [] } as const;
-    const { value } = await readPayload("JsonSchemaConverter", json, Buffer.from(`{"n":${number}}`), config);
+    const { value } = await readPayload(
+      "JsonSchemaConverter",
+      json,
+      Buffer.from(`{"n":${number}}`),
+      config,
+      raise,
+    );
     return jsonFormText(value).slice(5, -1);
   };
   for (const number of ["1234567890123456.78", "1.123456789012345678"]) {
-    await expect(through(number)).rejects.toThrow(ConfigError);
+    expect(await through(number)).toBe(String(Number(number)));
     expect(await through(number, { "undeclared.properties": "keep" })).toBe(number);
     expect(await through(number, {}, { "connect.type": "float64" })).toBe(String(Number(number)));
   }
   for (const print of ["19.989999999999998", "-0.10000000000000001", "1.000000000000000056e-01"]) {
     expect(await through(print)).toBe(String(Number(print)));
   }
+  expect(flags.splice(0)).toEqual(["rounded-number:t-value", "rounded-number:t-value"]);
 });
 
 it("a Protobuf field keeps its number when an earlier one is dropped", async () => {
@@ -85,17 +95,17 @@ it("a Protobuf schema that is registered already stays in use, whatever its numb
 });
 
 it("Protobuf takes the nulls of a change event that are not a column's value", async () => {
-  const { write } = converterOn(new ListedSchemas(), "ProtobufConverter");
+  const { write } = converterOn(new ListedSchemas(), "ProtobufConverter", {}, raise);
   const keyOnly = row({ id: "1", name: null });
   const absent = { ...keyOnly, value: null };
   const source = row({ txId: null, xmin: null }, sourceName);
   await write(nested("t.Envelope", { before: keyOnly, after: absent, source }));
-  await expect(write(nested("t.Envelope", { before: absent, after: keyOnly, source }))).rejects.toThrow(
-    ConfigError,
-  );
   await write(row({ id: "1", name: null, __deleted: "true" }));
   await write(row({ id: "1", __txId: null, __source_xmin: null }));
-  await expect(write(row({ id: "1", name: null, __deleted: "false" }))).rejects.toThrow(ConfigError);
+  expect(flags).toEqual([]);
+  await write(nested("t.Envelope", { before: absent, after: keyOnly, source }));
+  await write(row({ id: "1", name: null, __deleted: "false" }));
+  expect(flags.splice(0)).toEqual(["lost-null:t-value", "lost-null:t-value"]);
 });
 
 it("a Protobuf decimal without a declared scale keeps the scale of each value", async () => {

@@ -1,8 +1,10 @@
 // test: runs the recorded cases of Confluent's converters, against a registry that is only a list.
+
 import { expect, it } from "vitest";
 import { ClientError } from "../../client/errors.ts";
 import type { SchemaSource, WriterRequest } from "../../client/schemas/schema-source.ts";
 import { type Converter, createConverter } from "../../connect/data/converters.ts";
+import type { Raise } from "../../connect/data/raise.ts";
 import type { Data } from "../../connect/data/schema.ts";
 import type { Config } from "../../connect/options.ts";
 import type { RegisteredSchema, SchemaKey, SchemaText, SchemaType } from "../../proto/schemas/types.ts";
@@ -42,16 +44,17 @@ export function readPayload(
   schema: SchemaText,
   payload: ArrayLike<number>,
   config: Config = {},
+  raise?: Raise,
 ): Promise<Data> {
   const registry = new ListedSchemas();
   registry.add("t-value", schema);
   const bytes = Buffer.concat([Buffer.of(0, 0, 0, 0, 1), Buffer.from(payload)]);
-  return converterOn(registry, className, config).read(bytes);
+  return converterOn(registry, className, config, raise).read(bytes);
 }
 
 /** A value converter for the topic `t`, which awaits the ready calls as a task does. */
-export function converterOn(registry: SchemaSource, className: string, config: Config = {}) {
-  const converter: Converter = createConverter(className, config, "value.converter");
+export function converterOn(registry: SchemaSource, className: string, config: Config = {}, raise?: Raise) {
+  const converter: Converter = createConverter(className, config, "value.converter", raise);
   converter.registry!.attach(registry);
   const context = { topic: "t", headers: [] };
   return {

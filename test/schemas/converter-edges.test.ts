@@ -4,6 +4,7 @@ import { readRecordSteps } from "../../connect/config/record-steps.ts";
 import { avroReader } from "../../connect/data/registry/avro-mapping.ts";
 import type { Schema } from "../../connect/data/schema.ts";
 import { ConfigError } from "../../connect/errors.ts";
+import type { Flag } from "../../connect/flags.ts";
 import type { Config } from "../../connect/options.ts";
 import { RecordPath } from "../../connect/task/record-path.ts";
 import { converterOn, ListedSchemas, readPayload } from "./converter-cases.ts";
@@ -85,47 +86,62 @@ it("Avro defaults are kept however many items the earlier ones had", () => {
   expect(schema.fields![1]!.schema.default).toEqual([2]);
 });
 
-it("a property that the JSON Schema lacks stops a sink until it is kept or dropped", async () => {
+it("a property that the JSON Schema lacks is flagged unless an option decides", async () => {
+  const flags: Flag[] = [];
   const text = JSON.stringify({ type: "object", properties: { a: { type: "integer" } } });
   const read = (config: Config) =>
-    sinkValue(
+    readPayload(
       "JsonSchemaConverter",
       { type: "JSON", text, imports: [] },
       Buffer.from('{"a":1,"b":2}'),
       config,
-    );
-  await expect(read({})).rejects.toThrow(ConfigError);
+      (flag) => flags.push(flag),
+    ).then(({ value }) => value);
+  expect(await read({})).toEqual({ a: 1 });
+  await expect(read({ "undeclared.properties": "fail" })).rejects.toThrow(ConfigError);
   expect(await read({ "undeclared.properties": "keep" })).toEqual({ a: 1, b: 2 });
   expect(await read({ "undeclared.properties": "drop" })).toEqual({ a: 1 });
+  expect(flags).toMatchObject([{ id: "lost-field:t-value", set: ["undeclared.properties", "keep"] }]);
 });
 
-it("a Protobuf time with nanoseconds stops a sink until they are kept or cut off", async () => {
+it("a Protobuf time with nanoseconds is flagged unless an option decides", async () => {
+  const flags: Flag[] = [];
   const schema = protoText(`syntax = "proto3";
     import "google/protobuf/timestamp.proto"; import "google/type/timeofday.proto";
     message M { google.protobuf.Timestamp at = 1; google.type.TimeOfDay time = 2; }`);
   const payload = Buffer.of(0, 10, 4, 8, 1, 16, 5, 18, 4, 16, 1, 32, 5);
-  const read = (config: Config) => sinkValue("ProtobufConverter", schema, payload, config);
-  await expect(read({})).rejects.toThrow(ConfigError);
+  const read = (config: Config) =>
+    readPayload("ProtobufConverter", schema, payload, config, (flag) => flags.push(flag)).then(
+      ({ value }) => value,
+    );
+  await expect(read({ "submillisecond.times": "fail" })).rejects.toThrow(ConfigError);
   const [kept, cut] = await Promise.all(
     ["keep", "truncate"].map((mode) => read({ "submillisecond.times": mode })),
   );
   expect(kept).toEqual({ at: "1970-01-01T00:00:01.000000005Z", time: 60_000_000_005 });
   expect(cut).toEqual({ at: new Date(1_000), time: new Date(60_000) });
+  expect(await read({})).toEqual(cut);
+  expect(flags).toMatchObject([{ id: "truncated-time:t-value", set: ["submillisecond.times", "keep"] }]);
 });
 
-it("a null that Protobuf would turn into 0 stops a source", async () => {
+it("a null that Protobuf turns into 0 is flagged unless an option decides", async () => {
+  const flags: Flag[] = [];
   const schema: Schema = {
     type: "struct",
     fields: [{ field: "n", schema: { type: "int32", optional: true } }],
   };
   const roundTrip = async (config: Config, n: number | null): Promise<unknown> => {
-    const { read, write } = converterOn(new ListedSchemas(), "ProtobufConverter", config);
+    const { read, write } = converterOn(new ListedSchemas(), "ProtobufConverter", config, (flag) =>
+      flags.push(flag),
+    );
     return (await read((await write({ schema, value: { n } }))!)).value;
   };
   expect(await roundTrip({}, 1)).toEqual({ n: 1 });
-  await expect(roundTrip({}, null)).rejects.toThrow(ConfigError);
+  expect(await roundTrip({}, null)).toEqual({ n: 0 });
+  await expect(roundTrip({ "null.as.empty": "false" }, null)).rejects.toThrow(ConfigError);
   expect(await roundTrip({ "optional.for.nullables": "true" }, null)).toEqual({ n: null });
   expect(await roundTrip({ "null.as.empty": "true" }, null)).toEqual({ n: 0 });
+  expect(flags).toMatchObject([{ id: "lost-null:t-value", set: ["optional.for.nullables", "true"] }]);
 });
 
 it("a list of Protobuf entries does not lose a repeated key", async () => {

@@ -37,7 +37,11 @@ describe("limits", { timeout: 60_000 }, () => {
   it("is not stalled by references that multiply", () => {
     const fields = chain(40, (next) => ({ type: "object", properties: { a: next, b: next } }));
     expect(problems(fields, fields)).toEqual([]);
-    const options = { "use.optional.for.nonrequired": false, "undeclared.properties": "fail" } as const;
+    const options = {
+      "use.optional.for.nonrequired": false,
+      "undeclared.properties": null,
+      raise() {},
+    } as const;
     expect(() => fromJsonSchema(parse(fields).root, options)).toThrow(/more than 100000 fields/);
     const parts = chain(40, (next) => ({ allOf: [next, next] }));
     expect(problems(parts, parts)).toEqual([]);

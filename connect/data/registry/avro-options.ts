@@ -4,6 +4,7 @@
 import { quoted } from "../../../base/quoted.ts";
 import { DataError } from "../../errors.ts";
 import { flag, ignored, type OptionsOf, unsupported } from "../../options.ts";
+import type { Raise } from "../raise.ts";
 import type { NullOption } from "./registry-options.ts";
 
 /** Avro files have these too. */
@@ -25,7 +26,7 @@ export const avroOptions = {
   "schema.cache.size": ignored("The size of the cache is fixed."),
 };
 
-export type AvroOptions = OptionsOf<typeof avroSchemaOptions> & NullOption;
+export type AvroOptions = OptionsOf<typeof avroSchemaOptions> & NullOption & { readonly raise?: Raise };
 
 const namespace = "io.confluent.connect.avro";
 

@@ -11,11 +11,12 @@ import {
   isNamed,
   timeOf,
 } from "../../../registry/formats/avro/schema.ts";
-import { ConfigError, DataError } from "../../errors.ts";
+import { DataError } from "../../errors.ts";
 import { jsonForm } from "../json-form.ts";
 import { checkTime, dateCount, fitDecimal, listItems, mapEntries, orDefault } from "../json-payload.ts";
 import { asStruct, isEventEnvelope, isEventSource, isHeldInDate, temporalType } from "../logical-types.ts";
 import { fitFloat, fitInteger, typeMismatch } from "../numbers.ts";
+import { type Raise, stop } from "../raise.ts";
 import { decimalName, getField, isNull, isObject, type Schema } from "../schema.ts";
 import { type AvroOptions, avroNames, scrubbedName, simpleAvroName } from "./avro-options.ts";
 import { avroScale, inField, isMapEntry } from "./avro-reader.ts";
@@ -100,10 +101,12 @@ function listWriter(itemsOf: (value: unknown) => readonly unknown[], write: Writ
 export class AvroWriters {
   readonly #format: { readonly replacesNull: boolean | null };
   readonly #scrubs: boolean;
+  readonly #raise: Raise;
 
   constructor(options: AvroOptions) {
     this.#format = nullFormat(options);
     this.#scrubs = options["scrub.invalid.names"];
+    this.#raise = options.raise ?? stop;
   }
 
   #name(name: string): string {
@@ -226,10 +229,10 @@ export class AvroWriters {
       if (!isObject(value)) throw typeMismatch(value, "struct");
       const lost = unmatched.find(({ field }) => !isNull(getField(value, field)));
       if (lost !== undefined) {
-        throw new ConfigError(
-          `the registered Avro record ${type.name} has no field ${quoted(lost.field)}. Register a version ` +
-            "that has it, or remove the field, for example with the transform ReplaceField",
-        );
+        const problem =
+          `The registered Avro record ${type.name} has no field ${quoted(lost.field)}, so its values are ` +
+          "lost. Register a version that has it, or remove the field with the transform ReplaceField.";
+        this.#raise({ id: "lost-field", problem });
       }
       output.spend(members.length + 1);
       const start = output.at;

@@ -1,6 +1,6 @@
 // core: Confluent's three converter classes. The code that converts is loaded on first use.
 import { ConfigError } from "../../errors.ts";
-import { flag, oneOf, unsupported } from "../../options.ts";
+import { flag, oneOf, unset, unsupported } from "../../options.ts";
 import type { ConverterType } from "../converter.ts";
 import { avroOptions } from "./avro-options.ts";
 import { protobufOptions } from "./protobuf-options.ts";
@@ -10,10 +10,12 @@ export const jsonSchemaOptions = {
   "decimal.format": oneOf("How to write decimals. Both forms are read.", ["BASE64", "NUMERIC"], "BASE64"),
   "object.additional.properties": flag("Allow other properties in the objects of structs.", true),
   "use.optional.for.nonrequired": flag("Read properties that are not required as optional fields.", false),
-  "undeclared.properties": oneOf(
-    "For a property that the schema lacks: fail or drop. keep ignores the schema.",
-    ["fail", "drop", "keep"],
-    "fail",
+  "undeclared.properties": unset(
+    oneOf(
+      "For a property that the schema lacks: fail or drop instead of a flag. keep ignores the schema.",
+      ["fail", "drop", "keep"],
+      "fail",
+    ),
   ),
   "json.fail.invalid.schema": flag("Validate each record against its schema. Requires ajv.", false),
   "generalized.sum.type.support": unsupported("Unions are io.confluent.connect.json.OneOf.", "false"),

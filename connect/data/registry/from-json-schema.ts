@@ -19,6 +19,7 @@ import { fromPayload, inField, orDefault, type PayloadFormat } from "../json-pay
 import { jsonText, parseJson } from "../json-text.ts";
 import { debezium } from "../logical-types.ts";
 import { isPrintOfDouble, typeMismatch } from "../numbers.ts";
+import { type Raise, stop } from "../raise.ts";
 import { Decimal, decimalName, getField, isObject, type Schema, type SchemaType } from "../schema.ts";
 import { oneOfName } from "./to-json-schema.ts";
 
@@ -43,7 +44,8 @@ const isNullType = (node: SchemaNode): boolean => node.kind === "plain" && node.
 
 export interface ReadOptions {
   readonly "use.optional.for.nonrequired": boolean;
-  readonly "undeclared.properties": "fail" | "drop" | "keep";
+  readonly "undeclared.properties": "fail" | "drop" | "keep" | null;
+  readonly raise: Raise;
 }
 
 /** Both forms of a decimal are read. */
@@ -145,7 +147,9 @@ class Mapper {
         return scalar(given === "int8" || given === "int16" || given === "int32" ? given : "int64");
       case "number":
         if (given === "bytes" && node.source.get("title") === decimalName) return scalar("bytes");
-        return given === "float32" || given === "float64" ? scalar(given) : unrounded(scalar("float64"));
+        return given === "float32" || given === "float64"
+          ? scalar(given)
+          : this.#unrounded(scalar("float64"));
       case "string": {
         if (!isEnum) return scalar(given === "bytes" ? "bytes" : "string");
         const symbols = values
@@ -219,13 +223,28 @@ class Mapper {
           setField(struct, own.field, value);
         }
         const other = Object.keys(json).find((name) => !node.properties.has(name));
-        if (other === undefined || this.#options["undeclared.properties"] === "drop") return struct;
-        throw new ConfigError(
-          `a record has the property ${quoted(other)}, which its JSON Schema does not declare. Set the ` +
-            "converter's undeclared.properties to keep or drop",
-        );
+        if (other !== undefined && this.#options["undeclared.properties"] !== "drop") {
+          this.#flag("lost-field", `The JSON Schema lacks the property ${quoted(other)}, so it is left out.`);
+        }
+        return struct;
       },
     };
+  }
+
+  /** JSON Schema's `number` has any precision, but Connect has only a double for it. */
+  #unrounded({ schema, read }: Mapped): Mapped {
+    const checked = (json: unknown): unknown => {
+      if (json instanceof Decimal && !isPrintOfDouble(json)) {
+        this.#flag("rounded-number", "A JSON number has more digits than a double, so it is rounded.");
+      }
+      return read(json);
+    };
+    return { schema, read: checked };
+  }
+
+  #flag(id: string, problem: string): void {
+    const raise = this.#options["undeclared.properties"] === "fail" ? stop : this.#options.raise;
+    raise({ id, problem, set: ["undeclared.properties", "keep"] });
   }
 
   #union(node: UnionNode): Mapped {
@@ -264,21 +283,6 @@ class Mapper {
       read,
     };
   }
-}
-
-/** JSON Schema's `number` has any precision, but Connect has only a double for it. */
-function unrounded({ schema, read }: Mapped): Mapped {
-  return {
-    schema,
-    read(json) {
-      const number = read(json);
-      if (!(json instanceof Decimal) || isPrintOfDouble(json)) return number;
-      throw new ConfigError(
-        `a record has the number ${quoted(String(json))}, which a double would round. Set the converter's ` +
-          "undeclared.properties=keep, which reads values as plain JSON with all their digits",
-      );
-    },
-  };
 }
 
 /** For an object, how many of its properties a branch declares. -1 if an enum or `required` rules it out. */

@@ -6,11 +6,12 @@ import { library } from "../../../registry/formats/protobuf/library.ts";
 import { confluentOptions } from "../../../registry/formats/protobuf/protobuf-schema.ts";
 import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";
 import { defaultOf, type Fields, hasPresence } from "../../../registry/formats/protobuf/wire.ts";
-import { ConfigError, DataError } from "../../errors.ts";
+import { DataError } from "../../errors.ts";
 import { jsonFormText } from "../json-form.ts";
 import { inField, scaleOf } from "../json-payload.ts";
 import { debezium, nestedJson } from "../logical-types.ts";
 import { roundToFloat32 } from "../numbers.ts";
+import { stop } from "../raise.ts";
 import {
   checkSchemaDepth,
   type Data,
@@ -235,15 +236,14 @@ class Mapper {
     if (exact !== undefined && mode === "keep") {
       return this.#loose({ schema: exact.schema, convert: (own) => exact.fromParts(parts(own as Fields)) });
     }
+    const raise = mode === "fail" ? stop : this.#options.raise;
     const convert = (fields: unknown): unknown => {
       const own = parts(fields as Fields);
-      if (exact === undefined || mode === "truncate" || Number(own.at(-1)) % 1e6 === 0) {
-        return logical.fromParts(own, scale);
+      if (exact !== undefined && mode !== "truncate" && Number(own.at(-1)) % 1e6 !== 0) {
+        const problem = `The Protobuf field ${field.name} loses its digits beyond the millisecond.`;
+        raise({ id: "truncated-time", problem, set: ["submillisecond.times", "keep"] });
       }
-      throw new ConfigError(
-        `the Protobuf field ${field.name} has a time that is more precise than a millisecond. Set the ` +
-          "converter's submillisecond.times to keep or truncate",
-      );
+      return logical.fromParts(own, scale);
     };
     return this.#loose({ schema, convert });
   }

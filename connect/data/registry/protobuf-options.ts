@@ -1,16 +1,19 @@
 // core: the options of the ProtobufConverter, and the names with which it marks Connect schemas.
 
-import { flag, type OptionsOf, oneOf, unsupported } from "../../options.ts";
+import { flag, type OptionsOf, oneOf, unset, unsupported } from "../../options.ts";
+import type { Raise } from "../raise.ts";
 import type { NullOption } from "./registry-options.ts";
 
 export const protobufOptions = {
   "optional.for.nullables": flag("Keep null by marking optional fields with the keyword optional.", false),
   "wrapper.for.nullables": flag("Keep null with wrapper types such as google.protobuf.StringValue.", false),
-  "null.as.empty": flag("Write null as 0, false or empty where a field cannot be null.", false),
-  "submillisecond.times": oneOf(
-    "For a time with digits beyond the millisecond: fail, truncate or keep them.",
-    ["fail", "truncate", "keep"],
-    "fail",
+  "null.as.empty": flag("Write null as 0, false or empty without a flag (true), or stop (false).", null),
+  "submillisecond.times": unset(
+    oneOf(
+      "For digits beyond the millisecond: fail, truncate or keep them. If unset, truncate and flag.",
+      ["fail", "truncate", "keep"],
+      "fail",
+    ),
   ),
   "wrapper.for.raw.primitives": flag("Read a key or value that is a wrapper type as its content.", true),
   "int.for.enums": flag("Read enums as their numbers instead of their names.", false),
@@ -29,7 +32,7 @@ export const protobufOptions = {
   ),
 };
 
-export type ProtobufOptions = OptionsOf<typeof protobufOptions> & NullOption;
+export type ProtobufOptions = OptionsOf<typeof protobufOptions> & NullOption & { readonly raise: Raise };
 
 const prefix = "io.confluent.connect.protobuf";
 export const tagParameter = `${prefix}.Tag`;

@@ -8,9 +8,11 @@ import { hasClientCode, type SchemaSource, type WriterRequest } from "../../../c
 import { readFrame, schemaKeyOf, withIdPrefix } from "../../../proto/schemas/framing.ts";
 import type { RegisteredSchema, SchemaKey, SchemaText, SchemaType } from "../../../proto/schemas/types.ts";
 import { ConfigError, DataError, fullMessage, SchemaMissingError } from "../../errors.ts";
+import type { Flag } from "../../flags.ts";
 import type { OptionsOf, OptionTable } from "../../options.ts";
 import type { PartName } from "../../record.ts";
 import type { Converter, ConverterType, ReadContext, RegistryUse } from "../converter.ts";
+import { type Raise, stop } from "../raise.ts";
 import { type Data, isNull, type Schema } from "../schema.ts";
 import {
   checkWriterOptions,
@@ -27,15 +29,16 @@ interface Definition<T extends OptionTable> {
   readonly options: T;
   /** Throws ConfigError. */
   readonly check?: (options: OptionsOf<T>) => void;
-  readonly load: (options: OptionsOf<T> & RegistryOptions) => Promise<SchemaMapping>;
+  readonly load: (options: OptionsOf<T> & RegistryOptions & { raise: Raise }) => Promise<SchemaMapping>;
 }
 
 export function registryConverter<T extends OptionTable>(definition: Definition<T>): [string, ConverterType] {
   const { className, type, load } = definition;
-  const create: ConverterType["create"] = (options, part) => {
+  const create: ConverterType["create"] = (options, part, raise = stop) => {
     definition.check?.(options);
     if (part === "header") throw new ConfigError(`${className} converts only keys and values`);
-    return new RegistryConverter({ className, type, part, load: () => load(options) }, options);
+    const loadWith = (onLoss: Raise): Promise<SchemaMapping> => load({ ...options, raise: onLoss });
+    return new RegistryConverter({ className, type, part, raise, load: loadWith }, options);
   };
   return [className, { options: { ...registryOptions, ...definition.options }, create }];
 }
@@ -44,7 +47,8 @@ interface Identity {
   readonly className: string;
   readonly type: SchemaType;
   readonly part: PartName;
-  readonly load: () => Promise<SchemaMapping>;
+  readonly raise: Raise;
+  readonly load: (onLoss: Raise) => Promise<SchemaMapping>;
 }
 
 interface Writers {
@@ -98,6 +102,8 @@ class RegistryConverter implements Converter {
   readonly #registered = new Map<string, SchemaText>();
   /** By topic, because the version depends on the subject. */
   readonly #readers = new Map<string, Map<SchemaKey, Reader>>();
+  /** What the current record loses. The mapping gives each flag only its kind as an id. */
+  readonly #losses = new Map<string, Flag>();
   #readerCount = 0;
   /** Set if the registry lacks the schema of the last `readyToRead`. The source may forget that any time. */
   #unknown: SchemaKey | null = null;
@@ -122,9 +128,22 @@ class RegistryConverter implements Converter {
   }
 
   #load(): Promise<void> {
-    return this.#identity.load().then((mapping) => {
+    const onLoss: Raise = (flag) => this.#losses.set(flag.id, flag);
+    return this.#identity.load(onLoss).then((mapping) => {
       this.#mapping ??= mapping;
     });
+  }
+
+  /** Raises the flags afterwards, because a record that turns out to be bad has lost nothing. */
+  #flagging<T>(topic: string, convert: () => T): T {
+    const { part, raise } = this.#identity;
+    if (this.#losses.size > 0) this.#losses.clear();
+    const result = convert();
+    for (const [kind, flag] of this.#losses) {
+      const problem = `${flag.problem} This concerns the ${part}s of ${topic}.`;
+      raise({ ...flag, id: `${kind}:${topic}-${part}`, problem });
+    }
+    return result;
   }
 
   /** Null if the strategy needs a name that the schema lacks. */
@@ -243,7 +262,7 @@ class RegistryConverter implements Converter {
     if (data.schema === null) throw this.#withoutSchema(topic);
     const writer = this.#writers.get(data.schema)?.byTopic.get(topic);
     if (writer === undefined) throw new SchemaMissingError(`the schema for ${topic} is not registered yet`);
-    return withIdPrefix(writer.registered.id, writer.encode(data.value));
+    return this.#flagging(topic, () => withIdPrefix(writer.registered.id, writer.encode(data.value)));
   }
 
   // ---- Reading ----
@@ -283,8 +302,9 @@ class RegistryConverter implements Converter {
     if (bytes === null) return { schema: null, value: null };
     try {
       const { key, payload } = readFrame(bytes, this.#identity.part, context?.headers);
-      const reader = this.#readers.get(context?.topic ?? "")?.get(key);
-      if (reader !== undefined) return reader(payload);
+      const topic = context?.topic ?? "";
+      const reader = this.#readers.get(topic)?.get(key);
+      if (reader !== undefined) return this.#flagging(topic, () => reader(payload));
       if (key === this.#unknown) throw new DataError(`the registry has no schema ${key}`);
       throw new SchemaMissingError(`schema ${key} has not been fetched`);
     } catch (error) {

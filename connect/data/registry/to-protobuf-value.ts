@@ -5,9 +5,10 @@ import { quoted } from "../../../base/quoted.ts";
 import { isWrapper, scalarProblem } from "../../../registry/formats/protobuf/check-value.ts";
 import { scalarNames } from "../../../registry/formats/protobuf/syntax.ts";
 import { type Fields, hasPresence } from "../../../registry/formats/protobuf/wire.ts";
-import { ConfigError, DataError } from "../../errors.ts";
+import { DataError } from "../../errors.ts";
 import { inField, listItems, mapEntries, orDefault } from "../json-payload.ts";
 import { isEventEnvelope, isEventSource } from "../logical-types.ts";
+import { stop } from "../raise.ts";
 import { entrySchema, getField, isObject, kindOf, type Schema } from "../schema.ts";
 import { logicalMessageFor } from "./protobuf-logical-types.ts";
 import type { ProtobufOptions } from "./protobuf-options.ts";
@@ -36,9 +37,15 @@ function misfit(schema: Schema, type: string): DataError {
   return new DataError(`${schema.name ?? schema.type} cannot be written as ${type}`);
 }
 
-const nullRemedy =
-  "Set the converter's optional.for.nullables=true to keep null, except in arrays and maps, or " +
-  "null.as.empty=true to write it as 0, false or empty";
+function flagNull(name: string, { type }: Schema, options: ProtobufOptions): void {
+  const isPlain = !options["optional.for.nullables"] && !options["wrapper.for.nullables"];
+  const canKeep = isPlain && type !== "array" && type !== "map";
+  (options["null.as.empty"] === false ? stop : options.raise)({
+    id: "lost-null",
+    problem: `The Protobuf field ${quoted(name)} cannot be null, so a null becomes 0, false or empty.`,
+    set: [canKeep ? "optional.for.nullables" : "null.as.empty", "true"],
+  });
+}
 
 /** What ExtractNewRecordState adds to a row from the metadata that may be null. */
 const addedMetadata = /^__((source_)?(txId|lsn|xmin|sequence)|transaction_\w+)$/;
@@ -82,8 +89,7 @@ function toMembers(
       inField(name, () => {
         const own = orDefault(getField(value, name), schema, format);
         if (own !== null) set(own, into);
-        else if (losesNull && value.__deleted !== "true")
-          throw new ConfigError(`the Protobuf field ${quoted(name)} cannot be null. ${nullRemedy}`);
+        else if (losesNull && value.__deleted !== "true") flagNull(name, schema, options);
       });
     }
     const missing = required.find((field) => !into.has(field));
