@@ -5,7 +5,7 @@ import { asError, type TopicPartition, topicPartitionKey } from "../../client/co
 import { AdminClient, ConsumerClient, WakeSignal } from "../../client/shells.ts";
 import { adminOptions, sinkGroupOf, sinkSessionTimeoutMs } from "../config/client-settings.ts";
 import type { CaughtUp } from "../connector.ts";
-import { ConfigError, isTransient } from "../errors.ts";
+import { isTransient } from "../errors.ts";
 import type { ReadBytes } from "./record-path.ts";
 import { type Stalls, stallDelayMs } from "./stalls.ts";
 import type { TaskDeps } from "./task.ts";
@@ -61,8 +61,6 @@ export class SinkInput {
   readonly #backlog: (InputBatch & { readonly bytes: number })[] = [];
   #size = { records: 0, bytes: 0 };
   #isPaused = false;
-  /** Why a partition cannot continue. It fails the task once the backlog has been written. */
-  #loss: Error | null = null;
   #subscribed: readonly string[] = [];
   /**
    * For `caughtUp`: the end offsets that the group has yet to reach, and when they were recorded. `#reached`
@@ -104,7 +102,7 @@ export class SinkInput {
     this.consumer = new ConsumerClient(env, consumerOptions, role);
   }
 
-  /** Allows the reset of an offset that is not in the log only if that skips and repeats nothing. */
+  /** Flags the reset of an offset that is not in the log, unless it skips and repeats nothing. */
   async #mayReset(
     at: TopicPartition & { offset: number },
     log: { start: number; end: number },
@@ -114,17 +112,23 @@ export class SinkInput {
     // An offset that the sink stores itself lags behind the group's if records were filtered out.
     const from = Math.max(at.offset, owner.committed);
     const name = `${at.topic}-${at.partition}`;
-    const setting = "consumer.override.auto.offset.reset=earliest";
-    let problem = `the sink is at offset ${at.offset} of ${name}, which ends at ${log.end}. To start again`;
+    const { flags, settings } = this.#deps.task;
+    let kind = "offset-reset";
+    let problem =
+      `The sink was at offset ${at.offset} of ${name}, which ends at ${log.end}, so it starts again at ` +
+      `${log.start}. Unless the topic was recreated, that repeats records.`;
     if (at.offset <= log.end) {
       const isNew = owner.committed < 0 && owner.delivered <= 0;
       if (isNew || from >= log.start || (await this.#isOnlyCompacted(at.topic))) return true;
-      problem = `offsets ${from} to ${log.start - 1} of ${name} were deleted unread. To skip them`;
+      kind = "deleted-unread";
+      problem =
+        `Offsets ${from} to ${log.start - 1} of ${name} were deleted unread. The destination lacks their ` +
+        "records, unless they held only transaction markers.";
     }
-    const remedy = `stop the connector and alter its offset to ${log.start}, or set ${setting}`;
-    this.#loss ??= new ConfigError(`${problem}, ${remedy}`);
-    this.wake();
-    return false;
+    // A stop would discard the backlog, whose records may be gone from the log too.
+    if (settings.stopsOnFlag && this.#backlog.some((batch) => batch.owner === owner)) return false;
+    flags.raise({ id: `${kind}:${at.topic}`, problem: `${problem} The worker logs any other partitions.` });
+    return true;
   }
 
   async #isOnlyCompacted(name: string): Promise<boolean> {
@@ -318,9 +322,8 @@ export class SinkInput {
     this.#backlog.push(...moved.filter(({ owner }) => !waiting.has(owner)));
   }
 
-  /** Removes up to `max.poll.records` from the backlog. Throws ConfigError after a loss. */
+  /** Removes up to `max.poll.records` from the backlog. */
   take(): InputBatch[] {
-    if (this.#loss !== null && this.#size.records === 0) throw this.#loss;
     const taken: InputBatch[] = [];
     for (let room = this.#maxPollRecords; room > 0 && this.#backlog.length > 0; ) {
       const batch = this.#backlog.shift()!;

@@ -150,15 +150,28 @@ describe("an offset that is not in the log", () => {
     return Object.assign(task, { read, resume, resumeAt });
   }
 
-  it("stops the task until the offset is altered", async () => {
+  it("is flagged, and the task continues at the start of the log", async () => {
     await using task = await behind();
     await task.resume();
-    await expect.poll(task.shown).toMatch(/^FAILED: offsets 2 to 3 of sink-\d+-0 were deleted unread/);
-    expect(await task.committed()).toEqual([2]);
+    await expect.poll(task.committed).toEqual([5]);
     await task.resumeAt(6);
-    await expect.poll(task.shown).toMatch(/^FAILED: the sink is at offset 6 of sink-\d+-0, which ends at 5/);
-    await task.resumeAt(0);
-    await expect.poll(() => task.read).toEqual([0, 1, 4]);
+    await expect.poll(() => task.read).toEqual([0, 1, 4, 4]);
+    await expect
+      .poll(() => task.flags(task.name))
+      .toMatchObject([
+        {
+          id: `deleted-unread:${task.name}`,
+          problem: expect.stringMatching(/^Offsets 2 to 3 of sink-\d+-0/),
+        },
+        { id: `offset-reset:${task.name}` },
+      ]);
+  });
+
+  it("stops the task with errors.stop.on.flag, and keeps the offset", async () => {
+    await using task = await behind({}, { "errors.stop.on.flag": true });
+    await task.resume();
+    await expect.poll(task.shown).toMatch(/^FAILED: Offsets 2 to 3 of sink-\d+-0 were deleted unread/);
+    expect([task.read, await task.committed()]).toEqual([[0, 1], [2]]);
   });
 
   it("does not hold up the other partitions if one has no leader", async () => {
@@ -182,7 +195,8 @@ describe("an offset that is not in the log", () => {
   it("follows auto.offset.reset if that is set", async () => {
     await using task = await behind({}, { "consumer.override.auto.offset.reset": "earliest" });
     await task.resume();
-    await expect.poll(() => task.read).toEqual([0, 1, 4]);
+    await expect.poll(task.committed).toEqual([5]);
+    expect(await task.flags(task.name)).toEqual([]);
   });
 
   it("does not matter if the sink's own offset is further", async () => {
@@ -207,6 +221,7 @@ describe("an offset that is not in the log", () => {
     } else await task.request("DELETE", `/connectors/${name}/offsets`);
     await task.resume();
     await expect.poll(() => task.read).toEqual([0, 1, change === "recreated" ? 0 : 4]);
+    expect(await task.flags(name)).toEqual([]);
   });
 });
 
