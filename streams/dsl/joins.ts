@@ -142,6 +142,7 @@ export function joinStreams(
 interface LookupSettings {
   readonly name: string | null;
   readonly graceMs: number;
+  readonly waitsForTable: boolean;
   readonly keepsUnmatched: boolean;
   readonly combine: Combine;
 }
@@ -150,7 +151,7 @@ export function joinStreamWithTable(
   graph: Graph,
   given: StreamNode,
   table: TableNode,
-  { name, graceMs, keepsUnmatched, combine }: LookupSettings,
+  { name, graceMs, waitsForTable, keepsUnmatched, combine }: LookupSettings,
 ): StreamNode {
   table.materialize();
   const stream = copartitionWithTable(graph, given, table, { name, keepsUnmatched });
@@ -175,6 +176,7 @@ export function joinStreamWithTable(
     view,
     stores,
     table: table.operator,
+    waitsForTable,
     keepsUnmatched,
     select: null,
     combine,
@@ -205,7 +207,7 @@ export function joinStreamWithGlobalTable(
       return value === null ? null : { value, timestamp };
     };
   };
-  const options = { label, view, stores: [], table: null, grace: null, ...settings };
+  const options = { label, view, stores: [], table: null, waitsForTable: false, grace: null, ...settings };
   const operator = graph.topology.add(tableLookupOperator(stream.operator, options));
   return { ...stream, operator, value: "json" };
 }

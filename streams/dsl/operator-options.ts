@@ -1,5 +1,5 @@
 // core: the options of joins and other operators, and the rules that validate them.
-import { type OptionRule, type OptionRules, oneOf, readOptions, whole } from "../../client/core.ts";
+import { flag, type OptionRule, type OptionRules, oneOf, readOptions, whole } from "../../client/core.ts";
 import type { AsyncOptions } from "../operators/async.ts";
 import type { SuppressSpec } from "../operators/suppress.ts";
 import type { NotAsync, ReturnsJson } from "./type-checks.ts";
@@ -72,6 +72,12 @@ export interface TableJoinOptions<Left, Right, Key, Result, Then = never> {
    * @default 0
    */
   readonly graceMs?: number;
+  /**
+   * Whether a record waits until older updates have reached a table that other tasks compute, such as a
+   * foreign-key join. With false it is joined at once, and can miss an entry that was just written.
+   * @default true
+   */
+  readonly waitsForTable?: boolean;
   /** Returns the value of the result. */
   readonly join: Joiner<Left, Right, Key, Result, Then>;
 }
@@ -79,8 +85,9 @@ export interface TableJoinOptions<Left, Right, Key, Result, Then = never> {
 const tableJoinRules: OptionRules<{
   name: string | null;
   graceMs: number;
+  waitsForTable: boolean;
   join: (left: never, right: never, key: never) => unknown;
-}> = { name: nameOrNull, graceMs: whole(0, longest, 0), join: anyFunction };
+}> = { name: nameOrNull, graceMs: whole(0, longest, 0), waitsForTable: flag(true), join: anyFunction };
 
 export function readTableJoin(given: object | ((...values: never[]) => unknown)) {
   const options = typeof given === "function" ? { join: given } : given;

@@ -1,7 +1,8 @@
 // core: joins two tables where the left value contains the key of the right entry. The two are usually in
 // different partitions, so each left entry subscribes to its right one, whose task responds at once and again
 // after each update. A response carries a hash of the left value that it was meant for. If that value has
-// changed since, a newer response is on its way, and this one is discarded.
+// changed since, a newer response is on its way, and this one is discarded, unless lookups wait for the
+// join (superseded-values.ts).
 import { schemaCodecOf } from "../schemas/schema-codecs.ts";
 import { type Entry, textOf } from "../state/entry.ts";
 import type { EntryStore } from "../state/entry-store.ts";
@@ -27,6 +28,7 @@ import {
 } from "./foreign-key-codecs.ts";
 import { topicNameOf } from "./repartition.ts";
 import { hasSameKey, internalEncoderOf } from "./sink.ts";
+import { SupersededValues } from "./superseded-values.ts";
 import { TableUpdates } from "./table-updates.ts";
 import type { OpenView } from "./table-view.ts";
 import { tableFunction } from "./user-function.ts";
@@ -84,6 +86,10 @@ function updatesOf(task: TaskContext, join: ForeignKeyJoin, next: Receive): Tabl
   return task.shared(join, () => new TableUpdates(task, next, null, true));
 }
 
+function supersededOf(task: TaskContext, { responses }: ForeignKeyJoin): SupersededValues | null {
+  return task.isAwaited ? task.shared(responses, () => new SupersededValues(task)) : null;
+}
+
 function resultsOf(task: TaskContext, join: ForeignKeyJoin, next: Receive): SetResult {
   const results = task.tableStore(join.results);
   const updates = updatesOf(task, join, next);
@@ -120,6 +126,7 @@ export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
       const encode = internalEncoderOf(task, label, right.key, subscriptionCodec);
       const leftKey = task.codecs.internal(left.key, "key");
       const versionFor = versionerOf(task, join);
+      const superseded = supersededOf(task, join);
       return (key, value, timestamp, old = null) => {
         if (old === outOfOrder) return;
         const subscriber = { leftKey: leftKey.encode(key)!, leftPartition: task.partition };
@@ -134,8 +141,12 @@ export function subscribeOperator(join: ForeignKeyJoin): OperatorDefinition {
         const found = task.tolerate("new", () => ({ start: recordOf(value, false) }));
         const start = found?.start ?? null;
         if (end !== null && (start === null || !hasSameKey(end, start))) write(end);
-        if (start !== null) write(start);
-        else setResult(key, found === null ? null : value, null, timestamp);
+        if (start === null) {
+          superseded?.delete(subscriber.leftKey);
+          return setResult(key, found === null ? null : value, null, timestamp);
+        }
+        write(start);
+        if (end !== null) superseded?.add(subscriber.leftKey, versionFor(old, key), old);
       };
     },
   };
@@ -154,13 +165,19 @@ export function responseReceiveOperator(input: Operator, join: ForeignKeyJoin): 
       const results = task.tableStore(join.results);
       const read = left.view(task, "emitted");
       const versionFor = versionerOf(task, join);
+      const superseded = supersededOf(task, join);
+      const leftKey = task.codecs.internal(left.key, "key");
       return (key, given, timestamp) => {
         const { version, right } = given as ForeignKeyResponse;
         const entry = read(key, Number.POSITIVE_INFINITY);
         if (entry === null) return;
         const time = Math.max(timestamp, entry.timestamp);
-        if (task.tolerate("earlier", () => versionFor(entry.value, key)) === version)
+        if (task.tolerate("earlier", () => versionFor(entry.value, key)) === version) {
+          superseded?.delete(leftKey.encode(key)!);
           return setResult(key, entry.value, right, time);
+        }
+        const earlier = superseded?.answer(leftKey.encode(key)!, version) ?? null;
+        if (earlier !== null) return setResult(key, earlier, right, timestamp);
         if (!task.isReplaying) return;
         // The response may have been in time before the crash, so the committed result is emitted again.
         const result = results.find(key);

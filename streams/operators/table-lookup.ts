@@ -2,11 +2,12 @@
 import { decodeStored, storedBytes } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { copyValue } from "../task/copy-value.ts";
+import { overwrittenIn } from "../task/overwritten-entries.ts";
 import type { RecordView } from "../task/record-view.ts";
 import type { Operator, Receive, TaskContext } from "../topology/operator.ts";
 import type { OperatorDefinition } from "../topology/topology.ts";
 import { EntriesByTime } from "./entries-by-key.ts";
-import type { OpenView } from "./table-view.ts";
+import type { OpenView, TableView } from "./table-view.ts";
 import { userFunction } from "./user-function.ts";
 
 export interface LookupOptions {
@@ -16,6 +17,8 @@ export interface LookupOptions {
   readonly stores: readonly StoreSpec[];
   /** The operator of the table; null for a global table. */
   readonly table: Operator | null;
+  /** True if its records wait for the tasks that compute the table. */
+  readonly waitsForTable: boolean;
   /** True for a left join. */
   readonly keepsUnmatched: boolean;
   /** Returns the key to look up. Null: the record's own key. */
@@ -26,7 +29,7 @@ export interface LookupOptions {
 }
 
 export function tableLookupOperator(input: Operator, options: LookupOptions): OperatorDefinition {
-  const { label, stores, table, grace, select } = options;
+  const { label, stores, table, waitsForTable, grace, select } = options;
   const timed = [
     ...stores.filter(({ isVersioned }) => isVersioned === true),
     ...(grace ? [grace.store] : []),
@@ -38,6 +41,7 @@ export function tableLookupOperator(input: Operator, options: LookupOptions): Op
     stores: grace === null ? stores : [...stores, grace.store],
     needsSamePartitions: select === null,
     table,
+    waitsForTable,
     times: Object.fromEntries(timed.map(({ name }) => [name, 0])),
     delays: grace === null ? null : "reorders",
     start: (task, next) => {
@@ -47,9 +51,21 @@ export function tableLookupOperator(input: Operator, options: LookupOptions): Op
   };
 }
 
+/** Hides the updates that have overtaken a record or, if it needs the latest value, those that delete it. */
+function despiteOvertaking(task: TaskContext, read: TableView): TableView {
+  const { overtakenRead } = task;
+  if (overtakenRead === null) return read;
+  const overwritten = overwrittenIn(task);
+  return (key, timestamp) => {
+    if (overwritten.isEmpty) return read(key, timestamp);
+    const latest = overtakenRead === "latest" ? read(key, timestamp) : null;
+    return latest ?? overwritten.before(timestamp, () => read(key, timestamp));
+  };
+}
+
 function startLookup(task: TaskContext, next: Receive, options: LookupOptions): Receive {
   const { label, view, keepsUnmatched, select, combine } = options;
-  const read = view(task, "current");
+  const read = despiteOvertaking(task, view(task, "current"));
   const join = userFunction(label, combine as (value: unknown, entry: unknown, key: unknown) => unknown);
   const choose =
     select && userFunction(label, select as (value: unknown, key: unknown, record: RecordView) => unknown);

@@ -1,6 +1,7 @@
 // core: tables, and the operators that transform each of their entries on its own.
 import { textOf } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
+import { overwrittenIn } from "../task/overwritten-entries.ts";
 import { RecordView } from "../task/record-view.ts";
 import {
   type Operator,
@@ -110,9 +111,10 @@ function startVersionedTable(task: TaskContext, next: Receive, spec: StoreSpec, 
 export function storeView({ spec, historyMs }: Pick<TableEntries, "spec" | "historyMs">): OpenView {
   return (task, of) => {
     const store = task.tableStore(spec);
-    if (historyMs === null) return (key) => viewEntry(store.find(key), of);
+    const overwritten = overwrittenIn(task);
+    if (historyMs === null) return (key) => viewEntry(overwritten.visible(store.find(key)), of);
     return (key, timestamp) => {
-      const versions = (store.find(key).value ?? []) as readonly Version[];
+      const versions = (overwritten.visible(store.find(key)).value ?? []) as readonly Version[];
       // Before the history's start, only a key's latest version can be found.
       const isExpired = Number.isFinite(timestamp) && timestamp < task.time(spec.name).value - historyMs;
       const version = versionAt(isExpired ? versions.slice(0, 1) : versions, timestamp);

@@ -9,6 +9,7 @@ import { type IdleSettings, type LinkProgress, silenceMsOf } from "../task/input
 import type { InputQueue } from "../task/input-queue.ts";
 import type { Task } from "../task/task.ts";
 import { Flow } from "../topology/flow.ts";
+import { type TableWait, TableWaits } from "./table-waits.ts";
 import { unlessDeleted } from "./topics/topic-owners.ts";
 import { type PartitionEnd, Positions, Watermarks } from "./watermarks.ts";
 
@@ -44,24 +45,11 @@ interface Capped {
   readonly arrivals: Arrival[];
 }
 
-/**
- * Idle sources of a table count as finished, but only for the records that had arrived before they were found
- * idle. So later records get watermarks of their own.
- */
-interface TableWait {
-  readonly watermarks: Watermarks;
-  readonly sinceMs: number;
-  /** It applies to this many of the queue's records. */
-  readonly addedCount: number;
-  /** By link: the task has received all its older records. */
-  readonly received: Map<InputQueue, number>;
-}
-
 export class WatermarkPoller {
   readonly flow: Flow;
   readonly #deps: WatermarkPollerDeps;
   readonly #capped: readonly Capped[];
-  readonly #tableWaits = new WeakMap<InputQueue, TableWait>();
+  readonly #tableWaits: TableWaits;
   /** By partition: the end of its records with a time, and since when that has not moved. */
   readonly #ends = new Map<string, { readonly offset: number; readonly sinceMs: number }>();
   readonly #wanted = new WakeSignal();
@@ -89,37 +77,19 @@ export class WatermarkPoller {
         followsClock: settings.closeIdleAfterMs !== null,
       },
     );
+    this.#tableWaits = new TableWaits(plan, this.flow, deps.positionOf);
     this.#capped = subTopologies.flatMap(({ number, sources }) => {
       const capped = sources.filter((source) => this.flow.capped.has(source));
       if (capped.length === 0) return [];
-      return [{ number, watermarks: new Watermarks(plan, this.flow, capped, true), arrivals: [] }];
+      return [{ number, watermarks: new Watermarks(plan, this.flow, capped, "stream time"), arrivals: [] }];
     });
   }
 
   /** See `InputDeps.progressOfLink`. */
   progressOfLink(stream: InputQueue, link: InputQueue): LinkProgress {
-    const wait = this.#waitOf(stream);
-    if (wait === null) this.#wanted.wake();
-    return wait === null ? "pending" : this.#progressIn(wait, stream, link);
-  }
-
-  #waitOf(queue: InputQueue): TableWait | null {
-    const wait = this.#tableWaits.get(queue);
-    return wait !== undefined && queue.takenCount < wait.addedCount ? wait : null;
-  }
-
-  #progressIn(
-    { watermarks, received }: TableWait,
-    { head, isLoading }: InputQueue,
-    link: InputQueue,
-  ): LinkProgress {
-    const { timestamp } = head!;
-    if (timestamp >= (received.get(link) ?? -1)) {
-      const isUnprocessed = isLoading && link.size > 0 && this.flow.collapsing.has(link.source);
-      received.set(link, watermarks.at(link, isUnprocessed ? link.position : this.#deps.positionOf(link)));
-    }
-    if (timestamp < received.get(link)!) return "received";
-    return timestamp < watermarks.at(link, Number.POSITIVE_INFINITY) ? "written" : "pending";
+    const progress = this.#tableWaits.progressOfLink(stream, link);
+    if (progress === null) this.#wanted.wake();
+    return progress ?? "pending";
   }
 
   /** Runs until `stop`. A failed poll only delays the watermarks, so it never rejects. */
@@ -159,22 +129,19 @@ export class WatermarkPoller {
       const highest = Math.max(...tasksOf(capped.number).map(({ heldBackTime }) => heldBackTime));
       return highest < 0 ? [] : [{ ...capped, highest, arrived: this.#arrivedEarlier(capped, highest) }];
     });
-    const waiting = this.#waitingQueues();
+    const tasks = plan.subTopologies.flatMap(({ number }) => tasksOf(number));
+    const waiting = this.#tableWaits.begin(tasks, nowMs);
     const goals = [
       ...heldBack.map(({ watermarks, highest }) => ({ watermarks, time: highest })),
-      ...waiting.map(({ queue, wait }) => ({ watermarks: wait.watermarks, time: queue.head!.timestamp + 1 })),
+      ...waiting.map(({ queue, watermarks }) => ({ watermarks, time: queue.head!.timestamp + 1 })),
     ];
-    const isHolding = plan.subTopologies.some(({ number }) =>
-      tasksOf(number).some(({ holds }) => holds.isHoldingOthers),
-    );
+    const isHolding = tasks.some(({ holds }) => holds.isHoldingOthers);
     if (goals.length === 0 && !(isHolding && nowMs >= this.#holdingPollAtMs)) return pollIntervalMs;
     this.#holdingPollAtMs = nowMs + holdingPollMs;
     const positions = new Positions(await admin.listGroupOffsets(plan.applicationId));
     if (this.#isStopped) return 0;
     if (isHolding) this.#releaseResults(positions);
-    const all = new Set(goals.map(({ watermarks }) => watermarks));
-    for (const watermarks of all) watermarks.committed(positions);
-    const topics = new Set([...all].flatMap((each) => each.topics));
+    const topics = new Set(goals.flatMap(({ watermarks }) => watermarks.topics));
     const [{ ends, failure }, hasGrown] = await Promise.all([
       this.#listEnds(topics, positions),
       this.#hasGrown(topics),
@@ -182,44 +149,21 @@ export class WatermarkPoller {
     if (this.#isStopped) return 0;
     if (hasGrown) return pollIntervalMs;
     for (const { number, watermarks, arrived } of heldBack) {
-      watermarks.mark(ends, (end) => (this.#isIdle(end, positions, silenceMsOf(settings)) ? arrived : -1));
+      watermarks.advance(positions, ends, (end) =>
+        this.#isIdle(end, positions, silenceMsOf(settings)) ? arrived : -1,
+      );
       for (const task of tasksOf(number))
         for (const queue of task.queues)
           if (this.flow.capped.has(queue.source)) queue.watermark = watermarks.of(queue);
     }
     const finished = (end: PartitionEnd): number =>
       this.#isIdle(end, positions, settings.idleWaitMs) ? Number.POSITIVE_INFINITY : -1;
-    for (const { wait } of waiting) wait.watermarks.mark(ends, finished);
+    for (const watermarks of new Set(waiting.map((wait) => wait.watermarks)))
+      watermarks.advance(positions, ends, finished);
     wake();
     if (failure !== null) throw failure;
-    if (nowMs >= this.#checkAtMs) this.#warnOfStalls(goals);
-    return Math.min(pollIntervalMs, ...waiting.map(({ wait }) => (nowMs - wait.sinceMs) / 4));
-  }
-
-  /** The queues whose first record waits for upstream tasks. */
-  #waitingQueues(): { queue: InputQueue; wait: TableWait }[] {
-    const { env, plan, tasksOf } = this.#deps;
-    const tasks = plan.subTopologies.flatMap(({ number }) => tasksOf(number));
-    const fresh = new Map<unknown, Watermarks>();
-    return tasks.flatMap(({ queues }) =>
-      queues.flatMap((queue) => {
-        const sources = this.flow.awaited.get(queue.source);
-        if (sources === undefined || queue.head === null) return [];
-        const known = this.#waitOf(queue);
-        const isPending = (link: InputQueue): boolean =>
-          sources.includes(link.source) &&
-          this.flow.sinksOf(link.source).length > 0 &&
-          (known === null || this.#progressIn(known, queue, link) === "pending");
-        if (!queues.some(isPending)) return [];
-        if (known !== null) return [{ queue, wait: known }];
-        const watermarks = fresh.get(sources) ?? new Watermarks(plan, this.flow, sources, false);
-        fresh.set(sources, watermarks);
-        const { addedCount } = queue;
-        const wait = { watermarks, sinceMs: env.clock.monotonicMs(), addedCount, received: new Map() };
-        this.#tableWaits.set(queue, wait);
-        return [{ queue, wait }];
-      }),
-    );
+    if (nowMs >= this.#checkAtMs) this.#warnOfStalls(goals, waiting);
+    return Math.min(pollIntervalMs, ...waiting.map(({ sinceMs }) => (nowMs - sinceMs) / 4));
   }
 
   #releaseResults(positions: Positions): void {
@@ -305,7 +249,10 @@ export class WatermarkPoller {
     return earlier;
   }
 
-  #warnOfStalls(goals: readonly { readonly watermarks: Watermarks; readonly time: number }[]): void {
+  #warnOfStalls(
+    goals: readonly { readonly watermarks: Watermarks; readonly time: number }[],
+    waiting: readonly TableWait[],
+  ): void {
     const { env, plan } = this.#deps;
     const idOf = (backlog: PartitionEnd): string => `${topicPartitionKey(backlog)} ${backlog.offset}`;
     const backlogs = goals.flatMap(({ watermarks, time }) => watermarks.backlogsBefore(time));
@@ -317,14 +264,28 @@ export class WatermarkPoller {
     this.#goals = new Map(goals.map(({ watermarks, time }) => [watermarks, time]));
     this.#checkAtMs = env.clock.monotonicMs() + warningIntervalMs;
     const awaited = stalled ?? lagging;
-    if (awaited === undefined) return;
+    if (awaited === undefined) {
+      this.#warnOfLongWait(waiting);
+      return;
+    }
     const { topic, partition, offset } = awaited;
     const reason =
       stalled === undefined
-        ? "whose timestamps are behind the others; unless it has a backlog, check its producer's clock"
+        ? "whose timestamps are behind the others; unless it has a backlog or an open transaction, " +
+          "check its producer's clock"
         : "whose committed offset does not advance; check that its task is running, " +
           "and that no transaction is left open on it";
     const text = `windows or lookups are waiting for a partition ${reason}`;
     env.log.warn({ application: plan.applicationId, topic, partition, offset }, text);
+  }
+
+  #warnOfLongWait(waiting: readonly TableWait[]): void {
+    const { env, plan } = this.#deps;
+    const wait = waiting.find(({ sinceMs }) => env.clock.monotonicMs() - sinceMs >= warningIntervalMs);
+    if (wait === undefined) return;
+    const { topic, partition, source } = wait.queue;
+    const joins = this.flow.waitingLookups(source).map(({ label }) => label);
+    const text = "lookups are waiting for the tasks that compute their table to work off a backlog";
+    env.log.warn({ application: plan.applicationId, topic, partition, joins }, text);
   }
 }

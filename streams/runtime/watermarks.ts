@@ -12,7 +12,7 @@
 //   slowest input, or its oldest pending result if that is older.
 import { type TopicPartition, topicPartitionKey } from "../../client/core.ts";
 import type { Plan, PlannedSubTopology } from "../plan/plan.ts";
-import { holdName, lagName, timelessName, versionName } from "../task/holds.ts";
+import { epochName, holdName, lagName, nextName, timelessName, versionName } from "../task/holds.ts";
 import { highestMark, taskTime } from "../task/stream-time.ts";
 import { allUpstream, type Flow, sourcesOf } from "../topology/flow.ts";
 import type { Operator, SourceSpec } from "../topology/operator.ts";
@@ -26,6 +26,7 @@ export interface PartitionEnd extends TopicPartition {
 export class Positions {
   readonly #offsets: ReadonlyMap<string, PartitionEnd & { readonly metadata: string }>;
   readonly #times = new Map<string, CommittedTimes>();
+  readonly #merged = new Map<string, ReadonlyMap<string, number>>();
 
   constructor(offsets: readonly (PartitionEnd & { readonly metadata: string })[]) {
     this.#offsets = new Map(offsets.map((offset) => [topicPartitionKey(offset), offset]));
@@ -43,6 +44,13 @@ export class Positions {
 
   #ofTask({ topics }: PlannedSubTopology, partition: number): CommittedTimes[] {
     return [...topics.keys()].map((topic) => this.timesOf({ topic, partition }));
+  }
+
+  /** The highest value that the task has committed for a checkpoint; -1 if there is none. */
+  checkpointOf(subTopology: PlannedSubTopology, partition: number, name: string): number {
+    const task = `${subTopology.number}_${partition}`;
+    if (!this.#merged.has(task)) this.#merged.set(task, mergeTimes(this.#ofTask(subTopology, partition)));
+    return this.#merged.get(task)!.get(highestMark + name) ?? -1;
   }
 
   /** What `Holds.publish` has added to the task's latest commit. */
@@ -79,6 +87,9 @@ interface Writer {
   readonly isRetimed: boolean;
 }
 
+/** Stream time also waits for the results that operators still hold back, and a lookup does not. */
+type Purpose = "stream time" | "lookup";
+
 interface Mark {
   readonly offset: number;
   readonly time: number;
@@ -92,25 +103,29 @@ function topicsOf(sources: readonly SourceSpec[], { topics }: PlannedSubTopology
 }
 
 export class Watermarks {
-  /** The topics whose ends `mark` needs. */
+  /** The topics whose ends `advance` needs, upstream first. */
   readonly topics: string[] = [];
   /** By link. */
   readonly #writers = new Map<string, readonly Writer[]>();
-  readonly #awaitsResults: boolean;
+  readonly #purpose: Purpose;
   /** By partition: the marks that its task has not reached, and the time of the last one that it has. */
   readonly #marks = new Map<string, Mark[]>();
   readonly #reached = new Map<string, number>();
-  /** By link, as of the last call of `committed`. */
-  readonly #progress = new Map<string, number>();
+  /** Those of the tasks that write links, when the marks were left. */
+  #epochs = "";
   #ends: readonly PartitionEnd[] = [];
   #positions = new Positions([]);
 
-  /** Follows the progress of `sources`. Results that operators still hold back count if `awaitsResults`. */
-  constructor({ subTopologies }: Plan, flow: Flow, sources: readonly SourceSpec[], awaitsResults: boolean) {
-    this.#awaitsResults = awaitsResults;
+  /** Follows the progress of `sources`. */
+  constructor({ subTopologies }: Plan, flow: Flow, sources: readonly SourceSpec[], purpose: Purpose) {
+    this.#purpose = purpose;
     const followed = flow.before(sources);
-    for (const [topic, { source }] of subTopologies.flatMap(({ topics }) => [...topics])) {
-      if (!followed.has(source)) continue;
+    const upstreamFirst = subTopologies
+      .flatMap(({ topics }) => [...topics])
+      .filter(([, { source }]) => followed.has(source))
+      .map(([topic, { source }]) => ({ topic, source, depth: flow.before([source]).size }))
+      .sort((one, other) => one.depth - other.depth);
+    for (const { topic, source } of upstreamFirst) {
       this.topics.push(topic);
       const writers = flow.sinksOf(source).map((sink): Writer => {
         const subTopology = subTopologies.find(({ operators }) => operators.includes(sink))!;
@@ -121,16 +136,55 @@ export class Watermarks {
     }
   }
 
-  committed(positions: Positions): void {
+  /**
+   * Takes the committed offsets, and the ends of the topics as read after them. `idleTimeOf` returns how far
+   * a source partition counts as having got once it is read to that end, or -1 unless it is idle.
+   */
+  advance(
+    positions: Positions,
+    ends: readonly PartitionEnd[],
+    idleTimeOf: (end: PartitionEnd) => number,
+  ): void {
     this.#positions = positions;
+    if (this.#purpose === "lookup") this.#checkEpochs();
     for (const end of this.#ends) this.#reach(end);
-    for (const [topic, writers] of this.#writers) {
-      let progress = Number.POSITIVE_INFINITY;
-      for (const writer of writers)
-        for (let partition = 0; partition < writer.subTopology.partitions; partition++)
-          progress = Math.min(progress, this.#progressOf(writer, partition));
-      this.#progress.set(topic, progress);
+    const byTopic = Map.groupBy(ends, ({ topic }) => topic);
+    this.#ends = this.topics.flatMap((topic) => byTopic.get(topic) ?? []);
+    for (const topic of this.topics) {
+      const progress = this.#ofWriters(topic, (writer, partition) => this.#progressOf(writer, partition));
+      const time = this.#writers.has(topic) ? Math.min(...progress) : null;
+      for (const end of byTopic.get(topic) ?? []) this.#mark(end, time ?? idleTimeOf(end));
     }
+  }
+
+  #ofWriters(topic: string, read: (writer: Writer, partition: number) => number): number[] {
+    return (this.#writers.get(topic) ?? []).flatMap((writer) =>
+      Array.from({ length: writer.subTopology.partitions }, (_, partition) => read(writer, partition)),
+    );
+  }
+
+  /**
+   * A foreign-key join that has lost its superseded values delivers their updates only with newer ones, which
+   * can be behind the marks.
+   */
+  #checkEpochs(): void {
+    const epochOf = ({ subTopology }: Writer, partition: number): number =>
+      this.#positions.checkpointOf(subTopology, partition, epochName);
+    const epochs = this.topics.map((topic) => this.#ofWriters(topic, epochOf)).join();
+    if (epochs === this.#epochs) return;
+    this.#epochs = epochs;
+    this.#marks.clear();
+    this.#reached.clear();
+  }
+
+  #mark(end: PartitionEnd, time: number): void {
+    const key = topicPartitionKey(end);
+    const marks = this.#marks.get(key) ?? [];
+    this.#marks.set(key, marks);
+    if (time <= (marks.at(-1)?.time ?? this.#reached.get(key) ?? -1)) return;
+    if (marks.length >= marksMax || marks.at(-1)?.offset === end.offset) marks.pop();
+    marks.push({ offset: end.offset, time });
+    this.#reach(end);
   }
 
   #reach(partition: TopicPartition): void {
@@ -143,29 +197,14 @@ export class Watermarks {
   #progressOf({ sink, subTopology, inputs, isRetimed }: Writer, partition: number): number {
     const published = this.#positions.publishedBy(subTopology, partition);
     const lagMs = isRetimed ? (published.get(lagName) ?? 0) : 0;
-    let progress = (this.#awaitsResults ? published.get(holdName(sink)) : null) ?? Number.POSITIVE_INFINITY;
-    for (const topic of inputs)
-      if (partition < subTopology.topics.get(topic)!.partitions)
-        progress = Math.min(progress, this.of({ topic, partition }, lagMs));
-    return progress;
-  }
-
-  /**
-   * Takes the ends of the topics, read after the offsets of the last `committed`. `idleTimeOf` returns how
-   * far a source partition counts as having got once it is read to that end, or -1 unless it is idle.
-   */
-  mark(ends: readonly PartitionEnd[], idleTimeOf: (end: PartitionEnd) => number): void {
-    this.#ends = ends.filter(({ topic }) => this.topics.includes(topic));
-    for (const end of this.#ends) {
-      const key = topicPartitionKey(end);
-      const marks = this.#marks.get(key) ?? [];
-      this.#marks.set(key, marks);
-      const time = this.#progress.get(end.topic) ?? idleTimeOf(end);
-      if (time <= (marks.at(-1)?.time ?? this.#reached.get(key) ?? -1)) continue;
-      if (marks.length >= marksMax || marks.at(-1)?.offset === end.offset) marks.pop();
-      marks.push({ offset: end.offset, time });
-      this.#reach(end);
+    const isLookup = this.#purpose === "lookup";
+    let progress = (isLookup ? null : published.get(holdName(sink))) ?? Number.POSITIVE_INFINITY;
+    for (const topic of inputs) {
+      if (partition >= subTopology.topics.get(topic)!.partitions) continue;
+      const nextMs = isLookup ? this.#positions.checkpointOf(subTopology, partition, nextName(topic)) : -1;
+      progress = Math.min(progress, Math.max(this.of({ topic, partition }, lagMs), nextMs - lagMs));
     }
+    return progress;
   }
 
   /** The partition's watermark: no record that its task has yet to commit is older. */

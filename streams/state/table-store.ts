@@ -31,6 +31,8 @@ interface MirroredRecord extends Pick<StoreChange, "value" | "timestamp"> {
 }
 
 export class TableStore extends Store {
+  /** Called before an entry is set. */
+  onOverwrite: ((entry: Entry) => void) | null = null;
   /** Null: all entries are in memory. */
   readonly #disk: StoreDisk | null;
   readonly #segments = new Map<number, Segment>();
@@ -83,6 +85,7 @@ export class TableStore extends Store {
   }
 
   override setStored(entry: Entry, stored: Stored, timestamp: number): void {
+    this.onOverwrite?.(entry);
     const mayBeNew = this.#disk === null && entry.stored === null;
     super.setStored(entry, stored, timestamp);
     if (!mayBeNew) return;

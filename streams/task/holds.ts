@@ -21,6 +21,10 @@ export const lagName = `${highestMark}:lag`;
 export const timelessName = (topic: string): string => `${highestMark}:timeless:${topic}`;
 export const holdName = ({ sink }: Operator): string => `${highestMark}:${sink!.name}`;
 
+/** Names of checkpoints. See `InputChoice.heldBackMs` and operators/superseded-values.ts. */
+export const nextName = (topic: string): string => `:next:${topic}`;
+export const epochName = ":epoch";
+
 export class Hold implements ResultHold {
   /** No pending result has a lower timestamp. */
   value = none;
@@ -120,14 +124,14 @@ export class Holds {
     const users = this.#operators.filter(({ times }) => Object.hasOwn(times, name));
     const graceMs = Math.min(...users.map(({ times }) => times[name]!));
     const sources = sourcesOf(users);
-    const { capped, awaited } = this.#flow;
-    const limiting = sources.filter((each) => capped.has(each) || (awaited.has(each) && sources.length > 1));
+    const { capped, delayed } = this.#flow;
+    const limiting = sources.filter((each) => capped.has(each) || (delayed.has(each) && sources.length > 1));
     // Records cannot overtake async calls that keep their order: see async-order.ts. But they may have
     // overtaken its record earlier, while that was waiting for a table.
     const needsHold = (each: Operator): boolean =>
       each.delays !== "inOrder" ||
       reorderingBefore([each]).length > 0 ||
-      sourcesOf([each]).some((source) => awaited.has(source));
+      sourcesOf([each]).some((source) => delayed.has(source));
     const delaying = Number.isFinite(graceMs) ? reorderingBefore(users).filter(needsHold) : [];
     const waiting = users.filter(
       ({ table, delays, stores }) =>

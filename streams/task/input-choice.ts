@@ -1,13 +1,17 @@
 // core: decides from which queue a task takes its next record: the oldest one, unless an older record may
 // still arrive that it has to wait for. See topology/flow.ts.
-import type { Flow } from "../topology/flow.ts";
-import type { SourceSpec } from "../topology/operator.ts";
+import { type Flow, type Order, sourcesOf } from "../topology/flow.ts";
+import type { Operator, SourceSpec } from "../topology/operator.ts";
 import type { InputQueue } from "./input-queue.ts";
+import type { OverwrittenEntries } from "./overwritten-entries.ts";
 
 const never = Number.POSITIVE_INFINITY;
 
 /** Without `idleWaitMs`, this is how long a partition must be silent before stream time leaves it behind. */
 const silenceMinMs = 2_000;
+
+/** With this many records behind a stream that waits, the waits are what limits the throughput. */
+const backlogMin = 1_000;
 
 export interface IdleSettings {
   /** How long to wait for an empty partition before processing the others. */
@@ -40,8 +44,8 @@ export interface InputDeps {
   unstableRange(queue: InputQueue): UnstableRange | null;
   /**
    * Whether the task has received all records of a link that are not newer than the stream's first one.
-   * "written" means that the rest is in the link, and "pending" that upstream tasks may write more. While
-   * the stream is loading, the records of a collapsing link count only once they are processed.
+   * "written" means that the rest is in the link, and "pending" that upstream tasks may write more. The
+   * records of a collapsing link count only once they are processed, whatever their timestamps.
    */
   progressOfLink(stream: InputQueue, link: InputQueue): LinkProgress;
   warn(text: string): void;
@@ -56,40 +60,59 @@ interface TransactionWait {
   readonly addedCounts: ReadonlyMap<InputQueue, number>;
 }
 
+interface InputSettings extends IdleSettings {
+  readonly operators: readonly Operator[];
+  readonly flow: Flow;
+  readonly hasState: boolean;
+}
+
+/** A table that can get ahead of a stream. */
+interface Race {
+  readonly label: string;
+  /** True if the lookup is protected for as long as the overwritten values are kept. */
+  readonly isHidden: boolean;
+}
+
 export class InputChoice {
+  /**
+   * By topic, the timestamp of a record that is held back although a table needs its source. The tasks that
+   * wait for the table learn from it that nothing older is left.
+   */
+  readonly heldBackMs = new Map<string, number>();
+  /** Set whenever that changes. */
+  hasNews = false;
   readonly #queues: readonly InputQueue[];
   readonly #flow: Flow;
-  readonly #settings: IdleSettings & { readonly hasState: boolean };
+  readonly #settings: InputSettings;
+  readonly #overwritten: OverwrittenEntries;
   readonly #deps: InputDeps;
   readonly #transactionWaits = new Map<InputQueue, TransactionWait>();
+  /** The sources of the lookups whose records can be overtaken. */
+  readonly #streams: ReadonlySet<SourceSpec>;
+  /** By stream and table. */
+  readonly #races = new Map<InputQueue, Map<InputQueue, Race>>();
   #hasBegun = false;
-  readonly #skippedWaits = new Set<SourceSpec>();
-  /** By stream, the tables that can get ahead of it, each with the label of the lookup. */
-  readonly #lookups = new Map<InputQueue, Map<InputQueue, string>>();
 
   /** `queues` may still grow. */
   constructor(
     queues: readonly InputQueue[],
-    flow: Flow,
-    settings: IdleSettings & { readonly hasState: boolean },
+    settings: InputSettings,
+    overwritten: OverwrittenEntries,
     deps: InputDeps,
   ) {
+    const { operators, flow } = settings;
     this.#queues = queues;
     this.#flow = flow;
     this.#settings = settings;
+    this.#overwritten = overwritten;
     this.#deps = deps;
+    this.#streams = new Set(sourcesOf(operators.filter((each) => flow.overtakenRead(each) !== null)));
   }
 
-  /** Null if no record can be processed now. */
-  next(nowMs: number): InputQueue | null {
+  /** Null if no record can be processed now. `hasCalls`: earlier records are still in async calls. */
+  next(nowMs: number, hasCalls: boolean): InputQueue | null {
     const queues = this.#queues;
     if (queues.length === 1) return queues[0]!;
-    if (!this.#hasBegun) {
-      this.#hasBegun = true;
-      for (const queue of queues) queue.isLoading = queues.every(({ time }) => time < 0);
-    }
-    for (const queue of queues)
-      if (queue.isLoading && this.#isDrained(queue, nowMs, 0)) queue.isLoading = false;
     let next: InputQueue | null = null;
     for (const queue of queues) {
       const { head } = queue;
@@ -97,13 +120,28 @@ export class InputChoice {
       if (head === null && !this.#isDrained(queue, nowMs, this.#settings.idleWaitMs)) return null;
       if (head !== null && (next === null || this.#precedes(queue, next))) next = queue;
     }
-    if (next !== null && this.#waitsForTable(next)) next = this.#neededBy([next]);
+    if (this.#streams.size > 0) this.#moveHorizon(hasCalls);
+    if (next !== null && this.#waitsForTable(next)) next = this.#oldestNeeded();
     if (next === null || !this.#settings.hasState) return next;
     let isReady = true;
     for (const queue of queues) if (queue.size === 0 && this.#waitsForEmpty(next, queue)) isReady = false;
-    if (isReady) this.#checkOrder(next);
-    if (isReady && this.#mayMissCollapsed(next)) this.#warnOfSkippedWait(next);
-    return isReady ? next : null;
+    if (!isReady) return null;
+    this.#checkOrder(next);
+    if (this.#streams.has(next.source)) this.#overwritten.streamMs = timeOf(next);
+    return next;
+  }
+
+  #moveHorizon(hasCalls: boolean): void {
+    const overwritten = this.#overwritten;
+    let horizonMs = hasCalls ? overwritten.horizonMs : never;
+    for (const queue of this.#queues) {
+      if (queue.head !== null && this.#streams.has(queue.source))
+        horizonMs = Math.min(horizonMs, timeOf(queue));
+      // The task's last owner may have committed a table that was ahead.
+      if (!this.#hasBegun) overwritten.lostUntilMs = Math.max(overwritten.lostUntilMs, queue.time);
+    }
+    this.#hasBegun = true;
+    overwritten.horizonMs = horizonMs;
   }
 
   #precedes(one: InputQueue, other: InputQueue): boolean {
@@ -127,13 +165,10 @@ export class InputChoice {
     return this.#queues.some((table) => sources.includes(table.source) && isAwaited(table));
   }
 
-  /**
-   * True if the table's queue has an update that must be applied before the stream's first record. While the
-   * task loads its initial input, any update that is not newer counts; afterwards, only one of the same key.
-   */
+  /** True if the table's queue has an update of the key of the stream's first record that is not newer. */
   #holdsOlder(table: InputQueue, stream: InputQueue): boolean {
     const { timestamp } = stream.head!;
-    return table.oldest <= timestamp && (stream.isLoading || table.oldestFor(stream) <= timestamp);
+    return table.oldest <= timestamp && table.oldestFor(stream) <= timestamp;
   }
 
   #progressOf(stream: InputQueue, table: InputQueue): LinkProgress {
@@ -144,89 +179,105 @@ export class InputChoice {
     return isPassed ? "received" : this.#deps.progressOfLink(stream, table);
   }
 
-  /** Warns once if a table has got past a record only because one of them came through a link. */
+  /** Warns once if a table has got past a record because of a link, and the record can see that. */
   #checkOrder(stream: InputQueue): void {
-    let lookups = this.#lookups.get(stream);
-    if (lookups === undefined) {
-      const pairs = this.#queues.map(
-        (table) => [table, this.#flow.racingLookup(stream.source, table.source)] as const,
+    let races = this.#races.get(stream);
+    if (races === undefined) {
+      races = new Map(
+        this.#queues.flatMap((table) => this.#raceOf(stream, table).map((race) => [table, race])),
       );
-      lookups = new Map(
-        pairs.flatMap(([table, lookup]) => (lookup === undefined ? [] : [[table, lookup.label]])),
-      );
-      this.#lookups.set(stream, lookups);
+      this.#races.set(stream, races);
     }
-    if (lookups.size === 0) return;
-    for (const [table, label] of lookups) {
-      if (table.time <= stream.head!.timestamp) continue;
-      lookups.delete(table);
+    if (races.size === 0) return;
+    for (const [table, { label, isHidden }] of races) {
+      const visibleMs = isHidden ? Math.min(table.time, this.#overwritten.lostUntilMs) : table.time;
+      if (visibleMs <= stream.head!.timestamp) continue;
+      races.delete(table);
       const text = `${label} can see table updates that are newer than its record, because of a repartition`;
       const advice = "for the value at the record's time, use a table with historyMs that gets every update";
       this.#deps.warn(`${text}; ${advice}`);
     }
   }
 
+  #raceOf(stream: InputQueue, table: InputQueue): Race[] {
+    const flow = this.#flow;
+    const lookup = flow.racingLookup(stream.source, table.source);
+    if (lookup === undefined) return [];
+    const hasLink = [stream, table].some(({ source }) => flow.sinksOf(source).length > 0);
+    return [{ label: lookup.label, isHidden: !hasLink && flow.overtakenRead(lookup) === "earlier" }];
+  }
+
   /**
-   * Chooses a queue while a stream waits for its table. Newer records may overtake the stream only if the
-   * table needs them to advance. If they would meet the stream in an operator, it stops waiting instead.
-   * `waiting` are the streams that block each other; the last one is the stream in question.
+   * Chooses a queue while the oldest record waits. A newer record overtakes it only if a table needs that
+   * record, or a later one that follows it.
    */
-  #neededBy(waiting: readonly InputQueue[]): InputQueue | null {
-    const stream = waiting.at(-1)!;
-    const { awaited, overtaking, collapsing } = this.#flow;
-    let next: InputQueue | null = null;
-    let blocking: InputQueue | null = null;
-    for (const queue of this.#queues) {
-      if (queue.head === null) continue;
-      const hidesOlder =
-        awaited.get(stream.source)!.includes(queue.source) &&
-        (this.#holdsOlder(queue, stream) ||
-          ((queue.isPaused || (stream.isLoading && collapsing.has(queue.source))) &&
-            this.#progressOf(stream, queue) === "written"));
-      if (!hidesOlder && !overtaking.has(queue.source)) continue;
-      const isLoading = stream.isLoading && this.#flow.needsOf(stream.source).has(queue.source);
-      let first = this.#firstInGroup(queue, hidesOlder ? waiting : [], isLoading);
-      if (first !== null && waiting.includes(first)) {
-        if (first !== queue && this.#flow.needsOf(first.source).has(queue.source)) blocking ??= first;
-        continue;
-      }
-      if (first !== null && this.#waitsForTable(first)) first = this.#neededBy([...waiting, first]);
-      if (first !== null && (next === null || this.#precedes(first, next))) next = first;
+  #oldestNeeded(): InputQueue | null {
+    const { overtaking, urgent } = this.#flow;
+    const queues = this.#queues
+      .filter(({ head }) => head !== null)
+      .sort((one, other) => Number(this.#precedes(other, one)) - Number(this.#precedes(one, other)));
+    const waiting = queues.filter((queue) => this.#waitsForTable(queue));
+    // A queue follows only those before it in the list.
+    const needed = new Map<InputQueue, { readonly isUrgent: boolean }>();
+    for (const queue of queues.toReversed()) {
+      const followers = [...needed].filter(
+        ([each]) => this.#orderOf(each, queue) !== null && !waiting.includes(each),
+      );
+      const isNeeded = overtaking.has(queue.source) || waiting.some((each) => this.#hidesOlder(queue, each));
+      if (!isNeeded && followers.length === 0) continue;
+      const isInherited = followers.some(([each, { isUrgent }]) => isUrgent && this.#mustFollow(each, queue));
+      needed.set(queue, { isUrgent: urgent.has(queue.source) || isInherited });
     }
-    if (next === null && blocking !== null) this.#warnOfSkippedWait(blocking);
-    return next ?? blocking;
-  }
-
-  /** True if a newer update of the record's key is queued, which may have replaced an older one. */
-  #mayMissCollapsed(stream: InputQueue): boolean {
-    const sources = this.#flow.awaited.get(stream.source);
-    if (sources === undefined || stream.isLoading || this.#skippedWaits.has(stream.source)) return false;
-    const isCollapsing = ({ source }: InputQueue): boolean =>
-      sources.includes(source) && this.#flow.collapsing.has(source);
-    return this.#queues.some((table) => isCollapsing(table) && table.oldestFor(stream) < never);
-  }
-
-  #warnOfSkippedWait({ source }: InputQueue): void {
-    if (this.#skippedWaits.has(source)) return;
-    this.#skippedWaits.add(source);
-    const reason = "waiting for them would have let newer records overtake the stream";
-    const advice = "if that matters, join two tables instead, whose result is corrected by later updates";
-    for (const { label } of this.#flow.waitingLookups(source))
-      this.#deps.warn(`${label} can miss recent updates of its table, because ${reason}; ${advice}`);
-  }
-
-  #firstInGroup(
-    { source }: InputQueue,
-    excluded: readonly InputQueue[],
-    isLoading: boolean,
-  ): InputQueue | null {
-    const group = this.#flow.groupOf(source, isLoading);
-    let first: InputQueue | null = null;
-    for (const queue of this.#queues) {
-      if (queue.head === null || !group.has(queue.source) || excluded.includes(queue)) continue;
-      if (first === null || this.#precedes(queue, first)) first = queue;
+    const blocked: InputQueue[] = [];
+    for (const queue of queues) {
+      const need = needed.get(queue);
+      if (need === undefined) continue;
+      // Two streams that look up each other's tables would otherwise wait for each other at a tie.
+      const isTied = (each: InputQueue): boolean =>
+        waiting.includes(each) && each.head!.timestamp === queue.head!.timestamp;
+      const isBehind =
+        !need.isUrgent && blocked.some((each) => this.#mustFollow(queue, each) && !isTied(each));
+      if (!isBehind && !waiting.includes(queue)) return queue;
+      blocked.push(queue);
+      this.#holdBack(queue, isBehind);
     }
-    return first;
+    return null;
+  }
+
+  /** Why the queue's first record comes after that of the other; null if it need not. */
+  #orderOf(queue: InputQueue, other: InputQueue): Order | null {
+    const order =
+      other.source === queue.source ? "merged" : this.#flow.orderOf(queue.source).get(other.source);
+    // A tie must not hold back a source, since a wait ends only when that has passed the record's time.
+    const isOlder =
+      order === "table" ? this.#precedes(other, queue) : other.head!.timestamp < queue.head!.timestamp;
+    return isOlder ? (order ?? null) : null;
+  }
+
+  #mustFollow(queue: InputQueue, other: InputQueue): boolean {
+    return (this.#orderOf(queue, other) ?? "preferred") !== "preferred";
+  }
+
+  /** True if the table's first record stands between the stream and an update that it waits for. */
+  #hidesOlder(table: InputQueue, stream: InputQueue): boolean {
+    const { awaited, collapsing } = this.#flow;
+    if (!awaited.get(stream.source)!.includes(table.source)) return false;
+    if (this.#holdsOlder(table, stream)) return true;
+    return (table.isPaused || collapsing.has(table.source)) && this.#progressOf(stream, table) === "written";
+  }
+
+  #holdBack({ topic, source, head, size }: InputQueue, isBehind: boolean): void {
+    if (!this.#flow.overtaking.has(source) || this.#flow.sinksOf(source).length > 0) return;
+    if (head!.timestamp <= (this.heldBackMs.get(topic) ?? -1)) return;
+    this.heldBackMs.set(topic, head!.timestamp);
+    this.hasNews = true;
+    if (!isBehind || size < backlogMin) return;
+    const reason = `${topic} leads to its table, but must also stay in order with its stream`;
+    const advice = "so each record waits separately; if it may miss recent updates, set waitsForTable: false";
+    for (const stream of this.#queues)
+      if (this.#flow.before(this.#flow.awaited.get(stream.source) ?? []).has(source))
+        for (const { label } of this.#flow.waitingLookups(stream.source))
+          this.#deps.warn(`${label} is falling behind: ${reason}, ${advice}`);
   }
 
   /**
@@ -305,4 +356,9 @@ export class InputChoice {
       return endMs > nowMs ? Math.min(next, endMs) : next;
     }, never);
   }
+}
+
+/** The time that the queue has reached with its first record. */
+function timeOf({ time, head }: InputQueue): number {
+  return Math.max(time, head!.timestamp);
 }

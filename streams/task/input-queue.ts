@@ -82,8 +82,6 @@ export class InputQueue {
   isPaused = false;
   /** The offset of the first of the latest records that had no usable time; -1 if the last one had one. */
   timelessFrom = -1;
-  /** Its task started without any input behind it, and it has not caught up since. */
-  isLoading = false;
   readonly #oldest: OldestRecords | null;
   readonly #batches: RecordList<RawRecord>[] = [];
   /** When each of them arrived. */

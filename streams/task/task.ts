@@ -5,7 +5,7 @@
 import type { EntryStore } from "../state/entry-store.ts";
 import type { Store } from "../state/store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { TableStore } from "../state/table-store.ts";
+import { TableStore } from "../state/table-store.ts";
 import { UndoLog } from "../state/undo-log.ts";
 import type {
   AsyncCall,
@@ -24,12 +24,13 @@ import type {
 import { asyncBarriers, cacheBarriers, timerBarriers } from "./async-order.ts";
 import { DropCounts } from "./dropped-records.ts";
 import { createUnit, Executor, errorOf, type Failure, type Unit } from "./executor.ts";
-import { type Advance, type Hold, Holds } from "./holds.ts";
+import { type Advance, type Hold, Holds, nextName } from "./holds.ts";
 import { IdleClock } from "./idle-clock.ts";
 import { InputChoice } from "./input-choice.ts";
 import { describe, type HeadRecord, InputQueue } from "./input-queue.ts";
+import { overwrittenIn } from "./overwritten-entries.ts";
 import { RecordView } from "./record-view.ts";
-import { type StreamTime, StreamTimes, taskTime } from "./stream-time.ts";
+import { highestMark, type StreamTime, StreamTimes, taskTime } from "./stream-time.ts";
 import type { TaskDeps, TaskSettings } from "./task-deps.ts";
 import { Timers } from "./timers.ts";
 import { type WiredSource, wireOperators } from "./wiring.ts";
@@ -112,7 +113,7 @@ export class Task implements TaskContext {
     this.record = this.#executor.record;
     const { operators, flow, times, closeIdleAfterMs: idleMs } = settings;
     const hasState = operators.some(({ stores }) => stores.length > 0);
-    this.#inputs = new InputChoice(this.queues, flow, { ...settings, hasState }, deps);
+    this.#inputs = new InputChoice(this.queues, { ...settings, hasState }, overwrittenIn(this), deps);
     this.#idleClock = idleMs === null ? null : new IdleClock(this.queues, this.#inputs, idleMs);
     this.holds = new Holds(operators, flow, times, this.#inputs);
     this.#settlesEachRecord = this.holds.dependsOnRecords;
@@ -130,11 +131,24 @@ export class Task implements TaskContext {
       // Its error is transient, so the task is opened again.
       this.#executor.checkSchemas();
     }
+    this.#keepOverwritten();
     this.#barriers = asyncBarriers(operators);
     this.#timerBarriers = timerBarriers(operators);
     this.#cacheBarriers = cacheBarriers(operators);
     this.#executor.succeed();
     this.#starting = null;
+  }
+
+  #keepOverwritten(): void {
+    const { operators, flow } = this.#settings;
+    const overwritten = overwrittenIn(this);
+    const read = operators.flatMap((each) => (flow.overtakenRead(each) === null ? [] : each.stores));
+    for (const store of this.stores)
+      if (
+        store instanceof TableStore &&
+        read.some(({ name, kind }) => name === store.spec.name && kind === "table")
+      )
+        store.onOverwrite = (entry) => overwritten.note(entry, this.record.timestamp);
   }
 
   get operators(): readonly Operator[] {
@@ -192,6 +206,14 @@ export class Task implements TaskContext {
 
   hold(oldest: () => number, time?: StreamTime): Hold {
     return this.holds.register(this.#starting!, oldest, time ?? null);
+  }
+
+  get isAwaited(): boolean {
+    return this.#settings.flow.feeding.has(this.#starting!);
+  }
+
+  get overtakenRead(): TaskContext["overtakenRead"] {
+    return this.#settings.flow.overtakenRead(this.#starting!);
   }
 
   oldestCall(operator: AsyncCall["operator"]): number {
@@ -284,7 +306,14 @@ export class Task implements TaskContext {
   get times(): ReadonlyMap<string, number> {
     const times = this.#times.snapshot();
     this.holds.publish(times, this.queues);
+    for (const [topic, timeMs] of this.#inputs.heldBackMs) times.set(highestMark + nextName(topic), timeMs);
+    this.#inputs.hasNews = false;
     return times;
+  }
+
+  /** True if other tasks may be waiting for its next commit, even if it has processed nothing. */
+  get hasNews(): boolean {
+    return this.#inputs.hasNews;
   }
 
   get changedEntries(): number {
@@ -363,7 +392,7 @@ export class Task implements TaskContext {
     let count = 0;
     let canContinue = this.#runPending();
     while (canContinue && count < recordsMax && !timeSlice.isOver && !executor.calls.isFull) {
-      const queue = this.#failed?.queue ?? this.#inputs.next(nowMs);
+      const queue = this.#failed?.queue ?? this.#inputs.next(nowMs, !executor.calls.isEmpty);
       const head = queue?.head ?? null;
       if (queue === null || head === null || this.#waitsForCalls(queue)) break;
       if (this.#flushesFor(queue)) {

@@ -39,7 +39,7 @@ export class DriverProgress {
   }
 
   /** See `InputDeps.progressOfLink`. What a task writes is in the link's queue at once. */
-  progressOfLink(tasks: readonly Task[], { head, isLoading }: InputQueue, link: InputQueue): LinkProgress {
+  progressOfLink(tasks: readonly Task[], { head }: InputQueue, link: InputQueue): LinkProgress {
     const links = this.flow.before([link.source]);
     const feeding = [...allUpstream([...links].flatMap((each) => this.flow.sinksOf(each)))];
     const sources = sourcesOf(feeding);
@@ -50,7 +50,7 @@ export class DriverProgress {
     const isPending = (task: Task): boolean =>
       task.queues.some(isBehind) || feeding.some((operator) => task.hasPending(operator));
     if (tasks.some(isPending)) return "pending";
-    return isLoading && link.size > 0 && this.flow.collapsing.has(link.source) ? "written" : "received";
+    return link.size > 0 && this.flow.collapsing.has(link.source) ? "written" : "received";
   }
 
   /** Call it when the tasks have nothing left to do. Returns true if that may have changed. */

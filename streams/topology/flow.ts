@@ -7,8 +7,9 @@
 // - the tasks that write a *link*, which is a topic that the application writes and reads itself
 //   (runtime/watermarks.ts).
 //
-// A lookup has no stream time that could wait. Its records wait in their queue instead, until the links in
-// front of its table have made enough progress (task/input-choice.ts).
+// A lookup has no stream time that could wait. Its records wait in their queue instead, until every update
+// that is not newer has passed the links in front of its table. Whatever the table needs for that overtakes
+// them (task/input-choice.ts), and the task remembers what this overwrites (task/overwritten-entries.ts).
 import type { Operator, SourceSpec } from "./operator.ts";
 import { upstreamOf } from "./topology.ts";
 
@@ -21,6 +22,12 @@ export interface FlowSettings {
   readonly followsClock: boolean;
 }
 
+/**
+ * Why the older records of one source come before those of another: they meet in an operator whose results
+ * depend on their order, they update a table that it looks up, or it is merely preferable.
+ */
+export type Order = "merged" | "table" | "preferred";
+
 export class Flow {
   /** The links whose progress limits stream time. */
   readonly capped = new Set<SourceSpec>();
@@ -30,6 +37,15 @@ export class Flow {
   readonly tables = new Set<SourceSpec>();
   /** The sources that lead to awaited links. They do not wait behind records that are waiting for those. */
   readonly overtaking = new Set<SourceSpec>();
+  /** The sources whose records can be overtaken: they wait for a table, or behind records that do. */
+  readonly delayed = new Set<SourceSpec>();
+  /**
+   * The links that a wait depends on, and what those wait for. They overtake anything that waits, because
+   * older records can be behind their first one.
+   */
+  readonly urgent = new Set<SourceSpec>();
+  /** The operators whose results lookups wait for. */
+  readonly feeding = new Set<Operator>();
   /** The links that a single task writes in the order of a single partition. */
   readonly inOrder = new Set<SourceSpec>();
   /** The links behind a cache or a foreign-key join, where a newer update can have replaced an older one. */
@@ -40,8 +56,7 @@ export class Flow {
   readonly retimedLinks: string[] = [];
   readonly #operators: readonly Operator[];
   readonly #lookups: readonly Operator[];
-  readonly #groups = [false, true].map(() => new Map<SourceSpec, ReadonlySet<SourceSpec>>());
-  readonly #needs = new Map<SourceSpec, ReadonlySet<SourceSpec>>();
+  readonly #orders = new Map<SourceSpec, ReadonlyMap<SourceSpec, Order>>();
   readonly #sinks = new Map<SourceSpec, readonly Operator[]>();
 
   constructor(operators: readonly Operator[], settings: FlowSettings) {
@@ -51,10 +66,10 @@ export class Flow {
     for (const source of sources.toSorted((one, other) => Number(other.isInternal) - Number(one.isInternal)))
       this.#addIfLink(source, operators);
     // A source that waits can hold up a table too, so this repeats until nothing is added.
-    while (this.#lookups.some((lookup) => this.#addWait(lookup)));
+    while (this.#lookups.some((lookup) => lookup.waitsForTable === true && this.#addWait(lookup)));
+    this.#followWaits(sources);
     for (const operator of operators) this.#capIfAtRisk(operator, settings);
     for (const source of sourcesOf(operators.flatMap(({ table }) => table ?? []))) this.tables.add(source);
-    for (const source of this.#upstreamOf([...this.awaited.values()].flat())) this.overtaking.add(source);
     const isOrderly = (sinks: readonly Operator[]): boolean =>
       !hasSeveralInputs(sinks, settings) &&
       reorderingBefore(sinks).length === 0 &&
@@ -70,45 +85,47 @@ export class Flow {
     }
   }
 
-  /**
-   * The source, and those whose records must stay in order with its own because they meet in an operator.
-   * With `isLoading`, a table's source may overtake the streams that look it up if the table is also fed by a
-   * link, since the table would otherwise be empty for them.
-   */
-  groupOf(source: SourceSpec, isLoading = false): ReadonlySet<SourceSpec> {
-    const groups = this.#groups[Number(isLoading)]!;
-    const known = groups.get(source);
-    if (known !== undefined) return known;
-    const group = new Set([source]);
-    for (const member of group) {
-      for (const operator of this.#operators) {
-        const streams = sourcesOf(operator.table === null ? this.#partnersOf(operator) : [operator]);
-        const tables = operator.table === null ? [] : sourcesOf([operator.table]);
-        // Streams that look up a table behind a link wait for it anyway (`awaited`), so they need no group.
-        const isLinked = (isLoading ? tables : [member]).some((each) => this.#sinks.has(each));
-        if (streams.includes(member) || (tables.includes(member) && !isLinked))
-          for (const other of [...streams, ...tables]) group.add(other);
-      }
-    }
-    groups.set(source, group);
-    return group;
+  #followWaits(sources: readonly SourceSpec[]): void {
+    const awaited = [...this.awaited.values()].flat();
+    const links = [...this.before(awaited)].filter((source) => this.#sinks.has(source));
+    const sinks = links.flatMap((link) => this.sinksOf(link));
+    for (const source of this.before(sourcesOf(sinks))) this.overtaking.add(source);
+    const awaitedByLinks = links.flatMap((link) => this.awaited.get(link) ?? []);
+    for (const source of [...links, ...this.before(awaitedByLinks, true)]) this.urgent.add(source);
+    const tables = this.#lookups.flatMap(({ table, waitsForTable }) =>
+      waitsForTable === true ? table! : [],
+    );
+    for (const operator of allUpstream([...tables, ...sinks])) this.feeding.add(operator);
+    for (const source of this.awaited.keys()) this.delayed.add(source);
+    for (const delayed of this.delayed)
+      for (const source of sources)
+        if ((this.orderOf(source).get(delayed) ?? "preferred") !== "preferred") this.delayed.add(source);
   }
 
-  /** The sources that have to advance, directly or through other waits, for the stream's wait to end. */
-  needsOf(stream: SourceSpec): ReadonlySet<SourceSpec> {
-    const known = this.#needs.get(stream);
+  /** The sources whose older records come before those of this one. */
+  orderOf(source: SourceSpec): ReadonlyMap<SourceSpec, Order> {
+    const known = this.#orders.get(source);
     if (known !== undefined) return known;
-    const needs = new Set<SourceSpec>();
-    const streams = new Set([stream]);
-    for (const waiting of streams) {
-      const awaited = [...this.before(this.awaited.get(waiting) ?? [], true)];
-      for (const source of this.#upstreamOf(awaited)) {
-        needs.add(source);
-        for (const member of this.groupOf(source)) streams.add(member);
+    const found: Record<Order, SourceSpec[]> = { preferred: [], table: [], merged: [] };
+    for (const operator of this.#operators) {
+      const own = sourcesOf([operator]);
+      if (operator.table !== null) {
+        const tables = sourcesOf([operator.table]);
+        if (own.includes(source)) found.table.push(...tables);
+        if (tables.includes(source)) found.preferred.push(...own);
+      } else if (own.includes(source)) {
+        const partners = this.#partnersOf(operator).filter(({ table }) => table === null);
+        found.preferred.push(...sourcesOf(partners));
+        const inputs = mergedInputsOf(operator, partners).map((input) => sourcesOf([input]));
+        for (const one of inputs.filter((each) => each.includes(source)))
+          found.merged.push(...inputs.filter((other) => other !== one).flat());
       }
     }
-    this.#needs.set(stream, needs);
-    return needs;
+    const orders = new Map<SourceSpec, Order>();
+    for (const order of ["preferred", "merged", "table"] as const)
+      for (const other of found[order]) if (other !== source) orders.set(other, order);
+    this.#orders.set(source, orders);
+    return orders;
   }
 
   /** The operator, and those that share its stream time or, if it has none, its stores. */
@@ -121,9 +138,17 @@ export class Flow {
     return [operator, ...this.#operators.filter(isPartner)];
   }
 
-  /** The sources whose records lead to these through at least one link. */
-  #upstreamOf(sources: readonly SourceSpec[]): Set<SourceSpec> {
-    return this.before(sourcesOf(sources.flatMap((source) => this.sinksOf(source))));
+  /**
+   * What a lookup reads if updates have overtaken its record; null if none can. Where an update can replace
+   * older ones, only the latest value is sure to include them all.
+   */
+  overtakenRead(lookup: Operator): "earlier" | "latest" | null {
+    if (lookup.table === null || !sourcesOf([lookup]).some((each) => this.delayed.has(each))) return null;
+    const isRead = ({ stores }: Operator): boolean => stores.every((store) => lookup.stores.includes(store));
+    const isCollapsing = (each: Operator): boolean =>
+      each.source === null ? isCaching(each) && !isRead(each) : this.collapsing.has(each.source);
+    const hasWindows = lookup.stores.some(({ kind }) => kind === "windows" || kind === "sessions");
+    return hasWindows || [...upstreamOf(lookup.table)].some(isCollapsing) ? "latest" : "earlier";
   }
 
   /**
@@ -131,7 +156,7 @@ export class Flow {
    * can put them ahead, and the table keeps no earlier versions.
    */
   racingLookup(stream: SourceSpec, source: SourceSpec): Operator | undefined {
-    const isOvertaken = this.awaited.has(stream) && this.overtaking.has(source);
+    const isOvertaken = this.delayed.has(stream) && this.overtaking.has(source);
     if (stream === source || !(isOvertaken || this.#sinks.has(stream) || this.#sinks.has(source)))
       return undefined;
     const hasHistory = (table: Operator): boolean => {
@@ -152,9 +177,10 @@ export class Flow {
 
   /** The lookups for which the stream waits. */
   waitingLookups(stream: SourceSpec): Operator[] {
-    const awaited = this.awaited.get(stream)!;
-    return this.#lookupsOf(stream).filter(({ table }) =>
-      sourcesOf([table!]).some((each) => awaited.includes(each)),
+    const awaited = this.awaited.get(stream) ?? [];
+    return this.#lookupsOf(stream).filter(
+      ({ table, waitsForTable }) =>
+        waitsForTable === true && sourcesOf([table!]).some((each) => awaited.includes(each)),
     );
   }
 
@@ -211,7 +237,7 @@ export class Flow {
       sinks.length > 0 && (settings.followsClock || sources.length > 1 || hasSeveralInputs(sinks, settings));
     const isDelayed = writers.some((sinks) => reorderingBefore(sinks).length > 0);
     const canLag = [...allUpstream(writers.flat())].some(
-      (each) => settings.canLag(each) || (each.source !== null && this.awaited.has(each.source)),
+      (each) => settings.canLag(each) || (each.source !== null && this.delayed.has(each.source)),
     );
     if (!isDelayed && !(canLag && writers.some(isRacing))) return;
     for (const source of sources) if (this.#sinks.has(source)) this.capped.add(source);
@@ -240,12 +266,28 @@ export class Flow {
   get circularLookups(): Operator[] {
     const isSkipped = (stream: SourceSpec, table: SourceSpec): boolean =>
       this.#sinks.has(table) && !this.awaited.get(stream)?.includes(table) && stream !== table;
-    return this.#lookups.filter((lookup) =>
-      sourcesOf([lookup]).some((stream) =>
-        sourcesOf([lookup.table!]).some((table) => isSkipped(stream, table)),
-      ),
+    return this.#lookups.filter(
+      (lookup) =>
+        lookup.waitsForTable === true &&
+        sourcesOf([lookup]).some((stream) =>
+          sourcesOf([lookup.table!]).some((table) => isSkipped(stream, table)),
+        ),
     );
   }
+}
+
+/**
+ * The inputs whose order the operator's results depend on. The results of a join do not: those of two streams
+ * depend on timestamps, and those of two tables converge.
+ */
+function mergedInputsOf(
+  { kind, label, inputs }: Operator,
+  partners: readonly Operator[],
+): readonly Operator[] {
+  const isJoin = (each: Operator): boolean => each.label === label && each.kind.endsWith(" join");
+  if (kind === "merge") return inputs.some(isJoin) ? [] : inputs;
+  if (kind !== "aggregate" && kind !== "process") return [];
+  return [...new Set(partners)].filter((each) => each.kind === kind);
 }
 
 function hasSeveralInputs(sinks: readonly Operator[], settings: FlowSettings): boolean {

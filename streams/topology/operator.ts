@@ -108,6 +108,10 @@ export interface TaskContext {
     /** While its operator starts: the time of this name advances to `wanted`, as far as its input has got. */
     follow(name: string, time: StreamTime, wanted: () => number): void;
   };
+  /** While an operator starts: true if lookups wait for its results. */
+  readonly isAwaited: boolean;
+  /** While a lookup starts: see `Flow.overtakenRead`. */
+  readonly overtakenRead: "earlier" | "latest" | null;
   /** The lowest timestamp among the operator's async calls, or infinity. */
   oldestCall(operator: AsyncCall["operator"]): number;
   /** A processor has forwarded a record with a timestamp that is this much older than its own. */
@@ -254,6 +258,8 @@ export interface Operator extends NamedOperator {
   readonly delays: "inOrder" | "reorders" | null;
   /** For a stream-table join, the operator of the table. */
   readonly table: Operator | null;
+  /** True for a stream-table join whose records wait for the tasks that compute its table. */
+  readonly waitsForTable?: boolean;
   /** The functions that it applies to the entries of a table, and again to retract them. */
   readonly tableFunctions?: readonly unknown[];
   /** True for an aggregation that emits no tombstones. */

@@ -80,6 +80,7 @@ export class Committer {
     const { outbox, writes, tasks, replays, check } = this.#deps;
     await outbox.prepare();
     this.#hasWork ||= hasWorked || !outbox.isEmpty || tasks.changedEntries > 0;
+    this.#hasWork ||= tasks.running.some(({ task }) => task.hasNews);
     if (this.#isDue(hasWorked)) return await this.#begin();
     if (!outbox.isReady) return;
     const outputs = outbox.takeEarly();

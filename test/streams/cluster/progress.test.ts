@@ -245,21 +245,25 @@ describe("a lookup", () => {
   });
 });
 
-it("keeps the order of two streams that look up each other's tables, and warns", async () => {
+it("keeps the order of two streams that look up each other's tables, even at a tie", async () => {
   const fixture = await openWithCustomers();
-  await fixture.send([{ key: "a", partition: 0, timestamp: 2 }], customers);
-  await fixture.send([1, 3].map((timestamp) => ({ key: "a", partition: 0, timestamp })));
-  const seen: (number | null)[] = [];
-  const { logged } = await fixture.start("a", (app) => {
+  const at = (...times: number[]) => times.map((timestamp) => ({ key: "a", partition: 0, timestamp }));
+  await fixture.send(at(2, 4, 5), customers);
+  await fixture.send(at(1, 3, 5));
+  const seen: string[] = [];
+  await fixture.start("a", (app) => {
     const orders = app.stream(input);
     const visits = app.stream(customers);
-    const join = (_value: string, count: number | null): number | null => count;
-    visits.leftJoin(orders.groupBy("all", () => "a", string()).count("orders"), { name: "mutual", join });
-    orders.leftJoin(visits.groupByKey().count("visits"), join).forEach((count) => void seen.push(count));
+    const join = (_value: string, count: number | null): number => count ?? 0;
+    visits
+      .leftJoin(orders.groupBy("all", () => "a", string()).count("orders"), join)
+      .forEach((count) => void seen.push(`${count} orders`));
+    orders
+      .leftJoin(visits.groupByKey().count("visits"), join)
+      .forEach((count) => void seen.push(`${count} visits`));
   });
-  await fixture.untilCommitted(2);
-  expect(seen).toEqual([null, 1]);
-  expect(JSON.stringify(logged)).toContain("mutual can miss recent updates of its table");
+  await fixture.until(() => seen.length === 6);
+  expect(seen).toEqual(["0 visits", "1 orders", "1 visits", "2 orders", "2 visits", "3 orders"]);
 });
 
 it("does not close a window for other tasks while its records are in async calls", async () => {

@@ -10,7 +10,6 @@ import type { StreamsEvent } from "../../../../streams/runtime/events.ts";
 import { readStreamsOptions, type StreamsOptions } from "../../../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../../../streams/runtime/running-streams.ts";
 import type { StoreSpec } from "../../../../streams/state/store-spec.ts";
-import { isSkippedWait, skippedWait } from "../pipelines/batch.ts";
 import { JournaledFolder } from "./journaled-folder.ts";
 
 export interface MachineOptions {
@@ -89,17 +88,7 @@ export class Machine {
     const own = define(app, call, workMs === undefined ? undefined : work);
     this.stores = [...new Set(app.graph.topology.operators.flatMap(({ stores }) => stores))];
     const settings = readStreamsOptions("start", { ...options, ...own, onEvent });
-    const warn: typeof env.log.warn = (fields, message) => {
-      if (isSkippedWait(message)) this.#options.count(skippedWait);
-      env.log.warn(fields, message);
-    };
-    const log = { ...env.log, warn };
-    const running: RunningStreams = new RunningStreams(
-      { ...env, log },
-      this.folder.mount(env.clock),
-      app,
-      settings,
-    );
+    const running: RunningStreams = new RunningStreams(env, this.folder.mount(env.clock), app, settings);
     this.running = running;
     let hasStarted = false;
     const onStarted = (): void => {

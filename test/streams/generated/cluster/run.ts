@@ -5,7 +5,7 @@ import { analyze } from "../analysis.ts";
 import { differences, letterOf } from "../compare.ts";
 import { programOf } from "../generator.ts";
 import { type Output, type Results, runModel } from "../model.ts";
-import { differences as batchDifferences, skippedWait } from "../pipelines/batch.ts";
+import { differences as batchDifferences } from "../pipelines/batch.ts";
 import { outputsOf, pipelineScenarioOf } from "../pipelines/cluster-run.ts";
 import { isPipelineSeed, pipelineOf } from "../pipelines/generator.ts";
 import { printPipeline } from "../pipelines/pipeline.ts";
@@ -82,8 +82,8 @@ function caseOf(seed: number, omitted: readonly Hardship[]): Case {
       text: printPipeline(pipeline),
       scenario: pipelineScenarioOf(pipeline, seed, omitted),
       oracle: "pipeline equals the batch",
-      differences: ({ records, dropped, happened }, mayRepeat) => [
-        ...(happened.has(skippedWait) ? [] : batchDifferences(pipeline, outputsOf(records), mayRepeat)),
+      differences: ({ records, dropped }, mayRepeat) => [
+        ...batchDifferences(pipeline, outputsOf(records), mayRepeat),
         ...dropped.filter((one) => !one.endsWith("no match")).map((one) => `records were dropped by ${one}`),
       ],
     };
@@ -129,7 +129,8 @@ export async function runOnCluster(seed: number, omitted: readonly Hardship[] = 
   happened.set(`checked: ${guarantee} ${oracle}${mayRepeat ? ", but for repeats" : ""}`, 1);
   if (scenario.workMs !== undefined) happened.set("slow function", 1);
   for (const partitionFeed of scenario.feeds ?? []) {
-    if (partitionFeed.length > 1) happened.set("lagging partition", 1);
+    const topics = new Set(partitionFeed.flatMap(({ records }) => records.map(({ topic }) => topic)));
+    if (partitionFeed.length > 1) happened.set(topics.size > 1 ? "live input" : "lagging partition", 1);
     if (partitionFeed.some(({ openMs }) => openMs)) happened.set("open transaction in the input", 1);
   }
   return { ...outcome, problems: [...differences(simulated, mayRepeat), ...simulated.problems] };

@@ -172,10 +172,3 @@ export function differences(pipeline: Pipeline, actual: Outputs, mayRepeat: bool
     ];
   });
 }
-
-/** Streams has warned that a lookup did not wait for its table, so the results may differ from the batch. */
-export function isSkippedWait(warning: string): boolean {
-  return warning.includes("can miss recent updates of its table");
-}
-
-export const skippedWait = "lookup that did not wait";

@@ -24,7 +24,7 @@ export function pipelineScenarioOf(pipeline: Pipeline, seed: number, omitted: re
   });
   const hasClosers = pipeline.closeIdleAfterMs === null;
   const pace = { lags: hasClosers && random.chance(0.7), hasTransactions: random.chance(0.35) };
-  const waitsForInput = pace.lags && (sources.length > 1 || random.chance(0.3));
+  const waitsForInput = pace.lags && (sources.length > 1 || random.chance(0.3)) && pipeline.isLive !== true;
   const feeds = Map.groupBy(records, ({ topic, partition }) => `${topic} ${partition}`).values();
   const surroundings = surroundingsOf(random, seed, omitted);
   const offsets =
@@ -41,7 +41,10 @@ export function pipelineScenarioOf(pipeline: Pipeline, seed: number, omitted: re
       ...sources.map((name) => ({ name, partitions, isCompacted: false, role: "source" as const })),
       ...sinks.map((name) => ({ name, partitions, isCompacted: false, role: "sink" as const })),
     ],
-    feeds: [...feeds].map((partitionFeed) => feedOf(partitionFeed, pace, random)),
+    feeds:
+      pipeline.isLive === true
+        ? [liveFeedOf(records, random)]
+        : [...feeds].map((partitionFeed) => feedOf(partitionFeed, pace, random)),
     // The steps only spread the faults over the time in which the feeds are written.
     steps: [[], [], [], []],
     stepMs: random.pick([100, 400, 1_000]),
@@ -87,6 +90,15 @@ function feedOf(
     const aborted = random.chance(0.5) ? [records[0]!, records.at(-1)!] : [];
     return { ...chunk, aborted, openMs: random.between(1.5, 2.5) * idleWaitMs };
   });
+}
+
+/** One feed for all partitions. The first gap lets the instances start. */
+function liveFeedOf(records: readonly TopicRecord[], random: SeededRandom): PartitionFeed {
+  const gapMs = random.pick([2, 10, 40]);
+  return [...Map.groupBy(records, ({ timestamp }) => timestamp).values()].map((chunk, index) => ({
+    records: chunk,
+    delayMs: index === 1 ? 1_000 : random.pick([0, 1, 1, 1, 10]) * gapMs,
+  }));
 }
 
 export function outputsOf(records: readonly TopicRecord[]): Outputs {

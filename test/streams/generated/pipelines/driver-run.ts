@@ -4,7 +4,7 @@ import { SeededRandom } from "../../../../base/virtual/seeded-random.ts";
 import { StreamsDefinition } from "../../../../streams/dsl/definition.ts";
 import { StreamsError } from "../../../../streams/errors.ts";
 import { StreamsDriver } from "../../../../streams/testing/driver.ts";
-import { differences, isSkippedWait } from "./batch.ts";
+import { differences } from "./batch.ts";
 import { definePipeline, topicOf } from "./define.ts";
 import { type Item, isSink, type Pipeline, recordsOf } from "./pipeline.ts";
 
@@ -56,7 +56,7 @@ export async function checkPipeline(pipeline: Pipeline, seed: number): Promise<s
     }
     for (const { step, reason, count } of driver.dropped())
       if (reason !== "no match") problems.push(`${step} dropped ${count}: ${reason}`);
-    if (!driver.warnings().some(isSkippedWait)) problems.push(...differences(pipeline, outputs, false));
+    problems.push(...differences(pipeline, outputs, false));
   } catch (error) {
     problems.push(`it throws ${error instanceof StreamsError ? error.message : (error as Error).stack}`);
   }

@@ -19,8 +19,9 @@ export const isPipelineSeed = (seed: number): boolean => seed % 5 >= 3;
 
 export function pipelineOf(seed: number): Pipeline {
   const random = new SeededRandom(seed).fork("pipeline");
+  const enriches = new SeededRandom(seed).fork("chains").chance(0.3);
   for (;;) {
-    const pipeline = new PipelineGenerator(random).generate();
+    const pipeline = new PipelineGenerator(random, enriches).generate();
     if (runBatch(pipeline) !== null) return pipeline;
   }
 }
@@ -29,16 +30,22 @@ export function pipelineOf(seed: number): Pipeline {
 const choices =
   `filter selectKey selectKey selectKey repartition merge merge async finals finals finals finals
   cached suppress streamJoin streamJoin lookup lookup joinedFinals`.split(/\s+/) as Node["op"][];
+const enrichingChoices = "lookup lookup lookup lookup selectKey selectKey merge streamJoin".split(
+  " ",
+) as Node["op"][];
 
 class PipelineGenerator {
   readonly #random: SeededRandom;
   readonly #nodes: Node[] = [];
   readonly #closesIdle: boolean;
   readonly #unitMs: number;
+  /** Most operators are lookups in chains of derived tables, which may share their topics. */
+  readonly #enriches: boolean;
 
-  constructor(random: SeededRandom) {
+  constructor(random: SeededRandom, enriches: boolean) {
     this.#random = random;
-    this.#closesIdle = random.chance(0.2);
+    this.#enriches = enriches;
+    this.#closesIdle = random.chance(0.2) && !enriches;
     // Idle windows close in wall-clock time, so they must be short.
     this.#unitMs = random.pick(this.#closesIdle ? [1, 5] : [1, 10_000]);
   }
@@ -47,7 +54,10 @@ class PipelineGenerator {
     const random = this.#random;
     const nodes = this.#nodes;
     this.#source();
-    for (let count = 1 + random.below(5); count > 0; count--) this.#grow(random.pick(choices));
+    const kinds = this.#enriches ? enrichingChoices : choices;
+    for (let count = 1 + random.below(this.#enriches ? 3 : 5); count > 0; count--)
+      this.#grow(random.pick(kinds));
+    if (this.#enriches && !nodes.some(({ op }) => op === "lookup")) this.#grow("lookup");
     for (const node of [...nodes]) {
       const isLeaf = !nodes.some(({ from }) => from.includes(node.id));
       if (!isLeaf || isSink(node)) continue;
@@ -55,7 +65,8 @@ class PipelineGenerator {
       else this.#add({ op: "to" }, node.op === "finals" || random.chance(0.4) ? node : this.#finals(node));
     }
     const closeIdleAfterMs = this.#closesIdle ? random.pick([300, 1_000]) : null;
-    return { nodes, inputs: this.#inputs(), unitMs: this.#unitMs, closeIdleAfterMs };
+    const pipeline = { nodes, inputs: this.#inputs(), unitMs: this.#unitMs, closeIdleAfterMs };
+    return this.#enriches ? { ...pipeline, isLive: random.chance(0.7) } : pipeline;
   }
 
   #inputs(): Input[] {
@@ -129,7 +140,7 @@ class PipelineGenerator {
         return this.#add({ op, kind, beforeMs, afterMs, graceMs: this.#duration(0, 0, 3) }, input, other());
       }
       case "lookup": {
-        const table = this.#table(this.#dependentsOf(input), 2);
+        const table = this.#table(this.#dependentsOf(input), this.#enriches ? 3 : 2, true);
         // A record waits for the next one of its stream, however far the table has got by then.
         const hasLongHistory = table.op === "table" && table.historyMs > 20 * this.#unitMs;
         return this.#add({ op, graceMs: hasLongHistory ? this.#duration(0, 4) : 0 }, input, table);
@@ -153,11 +164,14 @@ class PipelineGenerator {
   }
 
   /** A lookup does not wait for what depends on its own stream, or for delayed results. */
-  #table(excluded: readonly string[], depth: number): Node {
+  #table(excluded: readonly string[], depth: number, isLookedUp = false): Node {
     const random = this.#random;
-    const op = random.pick(tableKinds.slice(0, depth > 0 ? undefined : 2));
+    const kinds = this.#enriches ? [...tableKinds, "foreignKeyJoin" as const] : tableKinds;
+    const op = random.pick(kinds.slice(0, depth > 0 ? undefined : 2));
     if (op === "table") {
-      const historyMs = depth === 2 ? this.#duration(0, 20, 1_000_000) : 0;
+      const plain = this.#nodes.filter((one) => one.op === "table" && one.historyMs === 0);
+      if (this.#enriches && plain.length > 0 && random.chance(0.4)) return random.pick(plain);
+      const historyMs = isLookedUp ? this.#duration(0, 20, 1_000_000) : 0;
       return this.#add({ op, topic: `in${this.#nodes.length}`, historyMs });
     }
     if (op === "collect") {
@@ -169,7 +183,7 @@ class PipelineGenerator {
       if (random.chance(0.6)) input = this.#add({ op: "selectKey", salt: random.below(10_000) }, input);
       return this.#add({ op }, input);
     }
-    const input = this.#table(excluded, op === "foreignKeyJoin" ? 0 : depth - 1);
+    const input = this.#table(excluded, op === "foreignKeyJoin" && !this.#enriches ? 0 : depth - 1);
     return op === "foreignKeyJoin"
       ? this.#add({ op }, input, this.#table(excluded, 0))
       : this.#add({ op }, input);

@@ -61,6 +61,8 @@ export interface Pipeline {
   readonly unitMs: number;
   /** With null, closers follow the input. */
   readonly closeIdleAfterMs: number | null;
+  /** On a cluster, each record is sent shortly after the one before it was acknowledged, whatever its topic. */
+  readonly isLive?: boolean;
 }
 
 /** Every partition of a topic with up to three partitions gets one of them. */
