@@ -34,6 +34,16 @@ async function bound(type: DescMessage, registry: SchemaSource, options: SchemaC
 describe("the format", () => {
   protobufProperties(5);
 
+  it.each([
+    ["oneof method { string card = 1; }", ["iban was removed from the oneof p.M.method"]],
+    ["oneof method { string card = 1; string iban = 2; string cash = 3; }", []],
+    ["oneof method { string card = 1; } string iban = 2;", []],
+  ])("recognizes a renamed oneof by its members: %s", (body, expected) => {
+    const writer = parse(proto3("message M { oneof way { string card = 1; string iban = 2; } }"));
+    const found = protobufProblems(parse(proto3(`message M { ${body} }`)), writer, { candidate: "reader" });
+    expect(found.map(({ problem }) => problem)).toEqual(expected);
+  });
+
   it("keeps every feature of proto2 in a descriptor", () => {
     const serialized = parse(everyProto2Feature).formatted("serialized")!;
     const { text } = parse(serialized);

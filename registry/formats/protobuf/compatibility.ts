@@ -156,6 +156,7 @@ class Comparison {
     const origins = new Map<number, object>(written.message!.fields.map((field) => [field.number, field]));
     for (const oneof of before.values()) for (const { number } of oneof.fields) origins.set(number, oneof);
     const [joined, left] = this.#isReaderNew ? ["moved into", "was removed from"] : ["left", "is new in"];
+    const advice = this.#isReaderNew ? "Keep it." : "Add it outside the oneof.";
     for (const oneof of read.message!.oneofs) {
       const name = `the oneof ${read.fullName}.${oneof.name}`;
       const same = before.get(oneof.name);
@@ -170,9 +171,21 @@ class Comparison {
       if (moved.length > 0) this.#add("FIELD_MOVED_TO_EXISTING_ONEOF", problem, remedy);
       const kept = new Set(oneof.fields.map(({ number }) => number));
       for (const field of same.fields.filter(({ number }) => !kept.has(number))) {
-        const advice = this.#isReaderNew ? "Keep it." : "Add it outside the oneof.";
         this.#add("ONEOF_FIELD_REMOVED", `${field.name} ${left} ${name}`, advice);
       }
+    }
+    // A oneof's name is not encoded, so a renamed one is recognized by its members.
+    const numbers = new Set(allFields(read.message!).map(({ number }) => number));
+    const names = new Set(read.message!.oneofs.map(({ name }) => name));
+    const homes = new Map(
+      read.message!.oneofs.flatMap(({ name, fields }) => fields.map(({ number }) => [number, name] as const)),
+    );
+    for (const { name, fields } of before.values().filter(({ name }) => !names.has(name))) {
+      const renamed = fields.map(({ number }) => homes.get(number)).find((home) => home !== undefined);
+      if (renamed === undefined) continue;
+      const subject = `the oneof ${read.fullName}.${this.#isReaderNew ? renamed : name}`;
+      for (const field of fields.filter(({ number }) => !numbers.has(number)))
+        this.#add("ONEOF_FIELD_REMOVED", `${field.name} ${left} ${subject}`, advice);
     }
   }
 }
