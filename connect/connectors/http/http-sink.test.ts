@@ -122,6 +122,17 @@ describe("a request", () => {
     expect(rejected).toHaveLength(2);
   });
 
+  it.each<[object, Partial<SinkRecord>, string]>([
+    [{}, {}, '["a \\"b\\"","42",{"id": 1},"/w=="]'],
+    [{}, { valueSchema: { type: "string" } }, '["a \\"b\\"",42,{"id": 1},"/w=="]'],
+    [{ "batch.prefix": "<", "batch.separator": "|" }, {}, '<a "b"|42|{"id": 1}|\ufffd]'],
+  ])("gets a batch of text with %j and %j as %s", async (more, schema, body) => {
+    await using server = await startHttp(() => ({}));
+    const texts = ['a "b"', "42", '{"id": 1}'].map((value) => ({ value, ...schema }));
+    await send(server.url, [...texts, { value: Buffer.of(255) }], { "batching.enabled": true, ...more });
+    expect(server.requests.map((request) => request.body)).toEqual([body]);
+  });
+
   it("batches only neighbours with the same URL, so that no record overtakes another", async () => {
     await using server = await startHttp(() => ({}));
     const records = ["a", "a", "b", "a"].map((key, value) => ({ key, value }));

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { basicAuthorization } from "../../../base/text.ts";
 import { type Problems, type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";
 import { jsonFormText } from "../../data/json-form.ts";
-import { ConfigError, DataError } from "../../errors.ts";
+import { ConfigError, DataError, orElse } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
 import { DeliveryLedger } from "./delivery-ledger.ts";
 import { OauthTokens } from "./oauth-tokens.ts";
@@ -15,6 +15,7 @@ interface Endpoint {
   readonly urlOf: (record: SinkRecord) => string;
   readonly headers: Headers;
   readonly tokens: OauthTokens | null;
+  readonly sendsJsonArrays: boolean;
 }
 
 interface Outgoing {
@@ -22,6 +23,8 @@ interface Outgoing {
   readonly url: string;
   readonly body: Uint8Array;
 }
+
+const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Throws ConfigError. */
 function endpointOf(options: HttpSinkOptions, signal: AbortSignal): Endpoint {
@@ -43,7 +46,11 @@ function endpointOf(options: HttpSinkOptions, signal: AbortSignal): Endpoint {
       urlPart(name, name === "topic" ? record.topic : keyText(record)),
     );
   const hasTokens = options["http.authorization.type"] === "oauth2" || options["auth.type"] === "oauth2";
-  return { urlOf, headers: headersOf(options), tokens: hasTokens ? new OauthTokens(options, signal) : null };
+  const headers = headersOf(options);
+  const isArray = /\[\s*$/.test(options["batch.prefix"]) && options["batch.separator"].trim() === ",";
+  const sendsJsonArrays =
+    options["batching.enabled"] && isArray && /json/i.test(headers.get("content-type")!);
+  return { urlOf, headers, tokens: hasTokens ? new OauthTokens(options, signal) : null, sendsJsonArrays };
 }
 
 function urlPart(name: string, text: string | null): string {
@@ -81,10 +88,16 @@ function headersOf(options: HttpSinkOptions): Headers {
   return headers;
 }
 
-function bodyOf({ value, valueSchema }: SinkRecord): Uint8Array {
-  if (value instanceof Uint8Array) return value;
-  const isText = typeof value === "string" && value.isWellFormed();
-  return Buffer.from(isText ? value : jsonFormText(value, valueSchema));
+/** Text and bytes stay as they are, except in a JSON array if they are not JSON themselves. */
+function bodyOf({ value, valueSchema }: SinkRecord, isInArray: boolean): Uint8Array {
+  const raw = typeof value === "string" && value.isWellFormed() ? Buffer.from(value) : value;
+  if (raw instanceof Uint8Array) {
+    const json = isInArray ? orElse(() => JSON.parse(strictUtf8.decode(raw)), undefined) : null;
+    // A string without a schema has been parsed from JSON, so "42" is not meant as a number.
+    const isString = typeof value === "string" && valueSchema === null;
+    if (!isInArray || (isString ? json instanceof Object : json !== undefined)) return raw;
+  }
+  return Buffer.from(jsonFormText(value, valueSchema));
 }
 
 /** Records can be batched differently after a restart, so its key depends on all of its records. */
@@ -153,8 +166,9 @@ class HttpWriter implements SinkWriter {
   async #prepare(record: SinkRecord): Promise<Outgoing | null> {
     const { options, log } = this.#context;
     const behavior = record.value === null ? options["behavior.on.null.values"] : "send";
+    const { urlOf, sendsJsonArrays } = this.#endpoint;
     try {
-      if (behavior === "send") return { record, url: this.#endpoint.urlOf(record), body: bodyOf(record) };
+      if (behavior === "send") return { record, url: urlOf(record), body: bodyOf(record, sendsJsonArrays) };
       if (behavior === "fail") throw new DataError("it is a tombstone; see behavior.on.null.values");
       if (behavior === "log") log(`skipped the tombstone ${record.id}`);
     } catch (error) {
@@ -265,11 +279,11 @@ export const httpSink: Sink = sink({
   },
   open: (context) => new HttpWriter(context),
   explain(records, { options }) {
-    const { urlOf } = endpointOf(options, AbortSignal.abort());
+    const { urlOf, sendsJsonArrays } = endpointOf(options, AbortSignal.abort());
     return records.map((record) => {
       if (record.value === null && options["behavior.on.null.values"] !== "send") return "nothing";
       const { origin, pathname } = new URL(urlOf(record));
-      const body = Buffer.from(bodyOf(record)).toString("utf8");
+      const body = Buffer.from(bodyOf(record, sendsJsonArrays)).toString("utf8");
       return `${options["request.method"]} ${origin}${pathname}  ${body}`;
     });
   },

@@ -1,6 +1,7 @@
 // test: http-source against listings in either order that grow, shrink and have pages.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { PolledSource } from "../../../test/connect/file-tasks.ts";
 import { type Reply, startHttp } from "../../../test/connect/servers/http.ts";
 import { readConnectorSettings } from "../../config/connector-settings.ts";
 import type { SourceOffset } from "../../connector.ts";
@@ -18,12 +19,16 @@ interface Listed {
 /** Each call polls once, from the offset of the call before, and returns the ids. */
 function poller(url: string, pointer: string, more: object = {}, start?: SourceOffset) {
   let offset = start;
-  return async () => {
+  const flags: string[] = [];
+  const poll = async () => {
     const options = { "http.request.url": url, "http.response.record.offset.pointer": pointer, ...more };
-    const result = await tryOut(httpSource, { options, ...(offset === undefined ? {} : { offset }) });
-    offset = result.offset ?? undefined;
-    return result.records.map(({ value }) => (value as Listed).id);
+    const source = new PolledSource(httpSource, options, offset);
+    const values = await source.poll();
+    offset = source.offset;
+    flags.push(...source.flags.ids);
+    return values.map((value) => (value as Listed).id);
   };
+  return Object.assign(poll, { flags });
 }
 
 const at = (second: number): string => new Date(second * 1_000).toISOString();
@@ -140,17 +145,23 @@ describe("a listing", () => {
     expect(await poll()).toEqual([2]);
   });
 
-  it("stops when a newest-first page does not reach back to known items", async () => {
+  it("is flagged when a newest-first page does not reach back to known items", async () => {
     const ids = range(8, 18);
     await using server = await startHttp(() => ({ body: ids.map((id) => ({ id })).toReversed() }));
-    await expect(poller(server.url, "key=/id", {}, { key: 3 })()).rejects.toThrow("behavior.on.gap=ignore");
-    expect(await poller(server.url, "key=/id", { "behavior.on.gap": "ignore" }, { key: 3 })()).toEqual(ids);
-    expect(await poller(server.url, "key=/id", {}, { key: 7 })()).toEqual(ids);
+    for (const [key, more, flags] of [
+      [3, {}, ["gap:listing"]],
+      [3, { "behavior.on.gap": "ignore" }, []],
+      [7, {}, []],
+    ] as const) {
+      const poll = poller(server.url, "key=/id", more, { key });
+      expect([await poll(), poll.flags]).toEqual([ids, flags]);
+    }
   });
 
   it("that is short has a gap only if it is declared newest-first", async () => {
     await using server = await startHttp(() => ({ body: [9, 8].map((id) => ({ id, at: at(id) })) }));
-    const poll = (more: object) => poller(server.url, "timestamp=/at", more, { timestamp: at(1) })();
+    const poll = (more: object) =>
+      poller(server.url, "timestamp=/at", { "behavior.on.gap": "fail", ...more }, { timestamp: at(1) })();
     expect(await poll({})).toEqual([8, 9]);
     await expect(poll({ "http.response.list.order.direction": "DESC" })).rejects.toThrow("behavior.on.gap");
   });
@@ -297,13 +308,16 @@ describe("a timestamp", () => {
   async function timestampOf(value: unknown, more: object) {
     await using server = await startHttp(() => ({ body: [{ id: 1, at: value }] }));
     const options = { "http.request.url": server.url, "http.response.record.offset.pointer": dated, ...more };
-    return (await tryOut(httpSource, { options })).records[0]!.timestamp;
+    const source = new PolledSource(httpSource, options);
+    await source.poll();
+    return [source.records[0]!.timestamp, ...source.raised];
   }
 
   it.each([
     [ms, {}, ms],
     [17, {}, undefined],
     [null, {}, undefined],
+    ["2100-01-01T00:00:00", {}, undefined],
     [ms / 1_000, { [unit]: "seconds" }, ms],
     [`${ms / 1_000}.250000`, { [unit]: "seconds" }, ms + 250],
     [ms * 1_000, { [unit]: "microseconds" }, ms],
@@ -319,17 +333,25 @@ describe("a timestamp", () => {
     ["2025-01-02 11:00", { [pattern]: "yyyy-dd-MM HH:mm", [zone]: "Europe/Prague" }, ms],
     [ms, { [pattern]: "yyyy-MM-dd" }, ms],
   ])("%j with %j is %j", async (value, more, expected) => {
-    expect(await timestampOf(value, more)).toBe(expected);
+    expect(await timestampOf(value, more)).toEqual([expected]);
   });
 
   it.each([
-    [ms / 1_000, unit],
-    [ms * 1_000, unit],
-    ["01/02/2025 10:00", pattern],
-    ["Feb 1, 2025 10:00", pattern],
-  ])("%j stops the task until %s is set", async (value, option) => {
-    const error = { name: "ConfigError", message: expect.stringContaining(option) };
-    await expect(timestampOf(value, {})).rejects.toMatchObject(error);
+    [ms / 1_000, {}, { set: [unit, "seconds"] }],
+    [ms * 1_000, {}, { set: [unit, "microseconds"] }],
+    ["01/02/2025 10:00", {}, { id: "time-format:items" }],
+    ["Feb 1, 2025 10:00", {}, { id: "time-format:items" }],
+    ["soon", { [pattern]: "dd/MM/yyyy" }, { id: "time-format:items" }],
+  ])("%j with %j is flagged, and its item is emitted", async (value, more, flag) => {
+    expect(await timestampOf(value, more)).toMatchObject([undefined, flag]);
+  });
+
+  it("goes into the next request unless it is no time at all", async () => {
+    const body = ["Feb 1, 2025 10:00", "soon", null].map((time, id) => ({ id, at: time }));
+    await using server = await startHttp(() => ({ body }));
+    const url = `${server.url}/?\${offset.timestamp?datetime.iso?long}`;
+    const poll = poller(url, dated, { "http.offset.initial": "timestamp=0" });
+    expect([await poll(), await poll(), server.requests[1]!.url.search]).toEqual([[0, 1, 2], [], `?${ms}`]);
   });
 });
 
@@ -345,13 +367,28 @@ describe.each(["inclusive", "exclusive"])("a request since an %s timestamp", (ki
     return { server, more, poll: poller(server.url, dated, more) };
   }
 
-  it("stops if one timestamp fills a response, until the response is larger", async () => {
-    const { server, more, poll } = await serve(range(0, 9).map((id) => ({ id, at: at(id < 7 ? 1 : id) })));
+  it("is flagged if one timestamp fills a response, and continues with later items", async () => {
+    const { server, poll } = await serve(range(0, 9).map((id) => ({ id, at: at(id < 7 ? 1 : id) })));
     await using _server = server;
-    expect(await poll()).toEqual(range(0, 5));
-    await expect(poll()).rejects.toThrow("fill a whole response");
-    more["http.request.params"] += "0";
-    expect(await poll()).toEqual(range(5, 9));
+    expect([await poll(), await poll(), await poll()]).toEqual([range(0, 5), [7, 8], []]);
+    expect(poll.flags).toEqual(["hidden-items:listing"]);
+  });
+
+  it("gets past responses that are full of items from the future", async () => {
+    const items = range(0, 14).map((id) => ({ id, at: at(id === 0 ? 1 : 4e9 + id) }));
+    const { server, poll } = await serve(items);
+    await using _server = server;
+    const drain = async () => [await poll(), await poll(), await poll(), await poll()].flat();
+    expect(await drain()).toEqual(range(0, 14));
+    items.push({ id: 14, at: at(2) });
+    expect([await drain(), poll.flags]).toEqual([[14], []]);
+  });
+
+  it("is flagged if its offset is in the future, and continues from there", async () => {
+    const { server, more } = await serve([{ id: 1, at: at(4e9 + 5) }]);
+    await using _server = server;
+    const poll = poller(server.url, dated, more, { key: 0, timestamp: at(4e9) });
+    expect([await poll(), poll.flags]).toEqual([[1], ["future-offset:listing"]]);
   });
 
   it("gets the rest of a timestamp that a response cuts off, and then waits", async () => {
@@ -417,13 +454,22 @@ describe("a listing that changes", () => {
     expect([await poll(), await poll()].flat()).toEqual([1, 0, 1, 0]);
   });
 
+  it("is flagged if too many items are in the future to remember them, and repeats none", async () => {
+    const body = range(0, 40_001).map((id) => ({ id, at: (4e9 + id) * 1_000 }));
+    await using server = await startHttp(() => ({ body }));
+    const options = { "http.request.url": server.url, "http.response.record.offset.pointer": dated };
+    const source = new PolledSource(httpSource, options);
+    expect([(await source.poll()).length, await source.poll()]).toEqual([body.length, []]);
+    expect(source.raised).toMatchObject([{ set: [unit, "none"] }]);
+  });
+
   it("yields a last piece that is dated before the others", async () => {
     const items = range(0, 10_002).map((id) => ({ id, at: at(id % 10_000) }));
     await using server = await startHttp(({ url }) => page(items, url, 5_000));
     expect(await poller(server.url, dated)()).toHaveLength(items.length);
   });
 
-  it("stops if it is long and grows at the front, until its order is set", async () => {
+  it("is flagged if it is long and grows at the front, until its order is set", async () => {
     const items = range(0, rememberedMax + 5).map((n) => ({ id: `id-${n}` }));
     await using server = await startHttp(() => ({ body: items }));
     const more: Record<string, string> = {};
@@ -432,7 +478,7 @@ describe("a listing that changes", () => {
     items.push({ id: "last" });
     expect(await poll()).toEqual(["last"]);
     items.unshift({ id: "first" });
-    await expect(poll()).rejects.toThrow("http.response.list.order.direction");
+    expect([await poll(), poll.flags]).toEqual([[], ["unknown-order:listing"]]);
     more["http.response.list.order.direction"] = "DESC";
     expect(await poll()).toContain("first");
   });
@@ -529,10 +575,11 @@ describe("paging", () => {
     await expect(poller(server.url, "key=/id", numbered)()).rejects.toThrow("404");
   });
 
-  it("stops if the server ignores the parameter", async () => {
+  it("is flagged if the server ignores the parameter", async () => {
     await using server = await startHttp(() => ({ body: from(0) }));
     const repeats = "http.response.last.page.repeats";
-    await expect(poller(server.url, "key=/id", numbered)()).rejects.toThrow(repeats);
+    const poll = poller(server.url, "key=/id", numbered);
+    expect([await poll(), poll.flags]).toEqual([[0, 1, 2], ["repeated-page:listing"]]);
     expect(await poller(server.url, "key=/id", { ...numbered, [repeats]: true })()).toEqual([0, 1, 2]);
   });
 

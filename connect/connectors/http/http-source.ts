@@ -34,8 +34,11 @@ const pagesMax = 100_000;
 const pieceItems = 10_000;
 /** Fewer items may be sorted by chance. */
 const sortedMin = 10;
+/** By default, brokers refuse a record that is dated more than an hour ahead of their own clock. */
+const aheadMaxMs = 55 * minuteMs;
 const gapOption = "behavior.on.gap";
 const repeatsOption = "http.response.last.page.repeats";
+const repeatsFlag = "repeated-page:listing";
 
 function pairsOf(text: string, separator: string, option: string): [string, string][] {
   return itemsIn(text, separator).map((item, index) => {
@@ -98,17 +101,19 @@ class Poll {
   readonly #seen: SeenItems;
   /** The fields of the offset that the request contains. */
   readonly #requestFields: ReadonlySet<string>;
+  readonly #convertsTime: boolean;
 
   constructor(context: Context) {
     const { options } = context;
     this.#context = context;
     this.#pointers = offsetPointers(options);
     this.#timestamps = new Timestamps(options);
-    this.#seen = new SeenItems(context.offset, this.#timestamps);
+    this.#seen = new SeenItems(context.offset, this.#timestamps, context.flags);
     const parts = (["url", "params", "headers", "body"] as const).map(
       (part) => options[`http.request.${part}`],
     );
     this.#requestFields = new Set(parts.join().match(/(?<=\$\{\s*offset\.)\w+/g));
+    this.#convertsTime = /offset\.timestamp\?[^}]*(?:long|string\[)/.test(parts.join());
   }
 
   async *records(): AsyncGenerator<readonly SourceRecord[]> {
@@ -153,25 +158,28 @@ class Poll {
     // A fixed set of items, all of which were updated, can look newest-first by chance.
     const isRelisted = ({ fields: { key } }: Item): boolean => key !== undefined && key === seen.newest.key;
     const isFeed = direction === "DESC" && listed.size >= sortedMin && !listed.values().some(isRelisted);
-    if (configured === "DESC" || isFeed) this.#refuseGap([...listed.values()]);
+    if (configured === "DESC" || isFeed) this.#checkGap([...listed.values()]);
     const records = takeNew();
     if (records.length > 0) yield records;
   }
 
-  #refuseGap(items: readonly Item[]): void {
+  #checkGap(items: readonly Item[]): void {
     const seen = this.#seen;
-    if (this.#context.options[gapOption] === "ignore" || this.#requestFields.size > 0 || seen.isEmpty) return;
+    const { options, flags } = this.#context;
+    if (options[gapOption] === "ignore" || this.#requestFields.size > 0 || seen.isEmpty) return;
     const isAdjacent = (item: Item): boolean =>
       seen.isPast(item) && (seen.isOld(item) || seen.hasChanged(item) || seen.distance(item) === 1n);
     if (!items.some((item) => seen.isPast(item)) || items.some(isAdjacent)) return;
-    const remedy = `list more items or set up paging, or set ${gapOption}=ignore to continue without them`;
-    const problem = "the listing does not reach back to the last item seen, so items may be missing";
-    throw new ConfigError(`${problem}; ${remedy}`, gapOption);
+    const problem =
+      "The listing did not reach back to the last item seen, so items may be missing. List more items or " +
+      `set up paging, or accept that with ${gapOption}=ignore.`;
+    if (options[gapOption] === "fail") throw new ConfigError(problem, gapOption);
+    flags.raise({ id: "gap:listing", problem });
   }
 
   /** The items of each page, requested one page at a time. */
   async *#pages(): AsyncGenerator<readonly Item[]> {
-    const { options, reject } = this.#context;
+    const { options, reject, flags } = this.#context;
     let page = await this.#firstPage();
     const first = page.request;
     const visited = new Set<string>();
@@ -188,15 +196,13 @@ class Poll {
       const before = page;
       page = await this.#get(next, first);
       repeats = next.token !== undefined && contents.has(this.#contentOf(page)) ? repeats + 1 : 0;
-      if (repeats === 0)
-        page = { ...page, items: [...(await this.#shifted(before, page, first)), ...page.items] };
+      if (repeats > 0) continue;
+      flags.clear(repeatsFlag);
+      page = { ...page, items: [...(await this.#shifted(before, page, first)), ...page.items] };
     }
     if (contents.size > 1 || options[repeatsOption]) return;
-    const remedy = `check the name of the page parameter, or set ${repeatsOption}=true if it is right`;
-    throw new ConfigError(
-      `${shownUrl(first.url)} returns its first page for every page; ${remedy}`,
-      repeatsOption,
-    );
+    const problem = `${shownUrl(first.url)} returns its first page for every page. Check the page parameter.`;
+    flags.raise({ id: repeatsFlag, problem, set: [repeatsOption, "true"] });
   }
 
   #contentOf({ request, items }: ItemPage): string {
@@ -227,34 +233,50 @@ class Poll {
     const page = await this.#get(this.#requestFor(seen.newest));
     if (!this.#requestFields.has("timestamp") || seen.isEmpty) return page;
     const { newest, startMs } = seen;
-    if ((this.#timestamps.ofRecord(newest.timestamp) ?? 0) > startMs + dayMs) {
-      const remedy = `move the offset back, or set ${unitOption}=none if items are listed by a future date`;
-      throw new ConfigError(
-        `the offset ${fieldText(newest.timestamp)} is in the future; ${remedy}`,
-        unitOption,
-      );
+    const { flags } = this.#context;
+    const since = fieldText(newest.timestamp);
+    if ((this.#timestamps.ofRecord(newest.timestamp, flags) ?? 0) > startMs + dayMs) {
+      const problem =
+        `The offset ${since} is in the future, so earlier items are missed. Move it back, or set ` +
+        `${unitOption}=none if items are listed by a future date.`;
+      flags.raise({ id: "future-offset:listing", problem });
     }
     if (this.#requestFields.size > 1 || page.items.length === 0) return page;
     const isNew = (item: Item): boolean => !seen.isOld(item);
+    const isAhead = (item: Item): boolean => (item.ms ?? 0) > startMs + minuteMs;
     const holdsBack = (item: Item): boolean =>
-      (item.ms ?? 0) > startMs + minuteMs || nameOf(this.#requestFor(item.fields)) === nameOf(page.request);
+      isAhead(item) || (item.canResume && nameOf(this.#requestFor(item.fields)) === nameOf(page.request));
     const isFull = (it: ItemPage | null): boolean =>
       it?.next === null && it.items.length > 1 && it.items.every((item) => seen.has(item) && holdsBack(item));
+    let { items } = page;
     if (isFull(page)) {
-      const { fields } = page.items.reduce((a, b) => ((a.position ?? 0n) > (b.position ?? 0n) ? a : b));
-      const later = await this.#probe(this.#requestNear(fields, 1));
+      const later = await this.#itemsAfter(items);
       // A second request rules out that the later items have only just arrived.
-      if (!later?.items.some(isNew) || !isFull(await this.#get(page.request))) return page;
+      if (!later.some(isNew) || !isFull(await this.#get(page.request))) return page;
+      items = [...items, ...later];
+      // The offset has yet to reach items that are ahead, so it passes none of them.
+      if (page.items.some(isAhead)) return { ...page, items };
     } else {
-      if (!page.items.every((item) => (seen.distance(item) ?? 0n) > 0n)) return page;
+      if (!items.every((item) => (seen.distance(item) ?? 0n) > 0n)) return page;
       const earlier = await this.#probe(this.#requestNear(newest, -1));
-      const items = earlier?.items.filter((item) => (seen.distance(item) ?? 0n) >= 0n) ?? [];
-      if (earlier !== null && (earlier.next !== null || items.some(isNew))) return { ...earlier, items };
-      if (!isFull(earlier) || !page.items.some(isNew)) return page;
+      const tied = earlier?.items.filter((item) => (seen.distance(item) ?? 0n) >= 0n) ?? [];
+      if (earlier !== null && (earlier.next !== null || tied.some(isNew))) return { ...earlier, items: tied };
+      if (!isFull(earlier) || !items.some(isNew) || tied.some(isAhead)) return page;
     }
-    const problem = `the items of ${fieldText(newest.timestamp)}, or of the future, fill a whole response`;
-    const remedy = `request more items at a time, or set up paging. For local times, set ${zoneOption}`;
-    throw new ConfigError(`${problem}, so others may be hidden; ${remedy}`, "http.request.page.param");
+    const problem =
+      `The items of ${since} fill a whole response, so others with that timestamp may be missing. Request ` +
+      "more items at a time or set up paging, and then move the offset back.";
+    flags.raise({ id: "hidden-items:listing", problem });
+    return { ...page, items };
+  }
+
+  /** The items with later timestamps, up to the first response that has a new one. */
+  async #itemsAfter(items: readonly Item[]): Promise<readonly Item[]> {
+    const last = items.reduce((a, b) => ((a.position ?? 0n) > (b.position ?? 0n) ? a : b));
+    const page = await this.#probe(this.#requestNear(last.fields, 1));
+    const later = page?.items.filter(({ position }) => (position ?? 0n) > (last.position ?? 0n)) ?? [];
+    if (later.length === 0 || !later.every((item) => this.#seen.has(item))) return later;
+    return [...later, ...(await this.#itemsAfter(later))];
   }
 
   #requestFor(fields: SourceOffset): PageRequest {
@@ -323,17 +345,22 @@ class Poll {
       fingerprint: digest(twins === 0 ? identity : `${identity} ${twins}`),
       content: () => digest(jsonFormText(value)),
       position: positionOf(fields, this.#timestamps),
-      ms: this.#timestamps.ofRecord(fields.timestamp),
+      ms: this.#timestamps.ofRecord(fields.timestamp, this.#context.flags),
+      canResume:
+        !this.#convertsTime || !("timestamp" in fields) || this.#timestamps.ms(fields.timestamp) !== null,
     };
   }
 
   #recordOf({ value, fields, ms }: Item): SourceRecord {
-    const topic = this.#context.options["kafka.topic"] ?? this.#context.options.topic;
+    const { options, warn } = this.#context;
+    const topic = options["kafka.topic"] ?? options.topic;
+    const isAhead = ms !== null && ms > Date.now() + aheadMaxMs;
+    if (isAhead) warn(`items that are dated ahead get the current time; for local times, set ${zoneOption}`);
     return {
       ...(topic === null ? {} : { topic }),
       value,
       ...((fields.key ?? null) === null ? {} : { key: fieldText(fields.key) }),
-      ...(ms === null ? {} : { timestamp: ms }),
+      ...(ms === null || isAhead ? {} : { timestamp: ms }),
     };
   }
 }

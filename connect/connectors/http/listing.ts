@@ -6,13 +6,14 @@
 // offset without fingerprints, needs the order: then whatever precedes the first known item is old, unless
 // its timestamp is above the floor. All items above the floor are remembered, wherever they are listed.
 import type { SourceOffset } from "../../connector.ts";
-import { ConfigError } from "../../errors.ts";
+import type { Flags } from "../../flags.ts";
 import { fieldText, type Timestamps, timeStepsMs, unitOption } from "./timestamps.ts";
 
 export const rememberedMax = 1_000;
 export const fingerprintLength = 12;
 /** Keeps the offset well below the size of a record. */
 const recentMax = 40_000;
+const futureFlag = "future-timestamps:listing";
 const directionOption = "http.response.list.order.direction";
 const seenField = "ottla.seen";
 /** No forgotten item has a later timestamp. */
@@ -40,6 +41,8 @@ export interface Item {
   readonly position: bigint | null;
   /** The record's timestamp. */
   readonly ms: number | null;
+  /** False if the next request cannot be built from its fields. */
+  readonly canResume: boolean;
 }
 
 export interface Progress {
@@ -75,6 +78,7 @@ export class SeenItems {
   /** The server's time when the poll began. An item can still appear with any timestamp after it. */
   startMs = Number.POSITIVE_INFINITY;
   readonly #timestamps: Timestamps;
+  readonly #flags: Flags;
   /** Least recently listed first. Null for an offset that was written by hand or by another connector. */
   #fingerprints: ReadonlySet<string> | null;
   /** The fingerprints cover all of the last listing. */
@@ -86,10 +90,11 @@ export class SeenItems {
   /** The items above the floor in the earlier pieces of this poll. Null before the first piece. */
   #above: readonly Item[] | null = null;
 
-  constructor(offset: SourceOffset, timestamps: Timestamps) {
+  constructor(offset: SourceOffset, timestamps: Timestamps, flags: Flags) {
     const { [seenField]: seen, [floorField]: floor } = offset;
     this.newest = Object.fromEntries(Object.entries(offset).filter(([name]) => !name.startsWith("ottla.")));
     this.#timestamps = timestamps;
+    this.#flags = flags;
     this.#fingerprints = typeof seen === "string" ? fingerprintsIn(seen) : null;
     this.#isComplete = typeof seen === "string" && !seen.endsWith(partialMark);
     this.#floor = /^-?\d+$/.test(String(floor)) ? BigInt(String(floor)) : null;
@@ -130,16 +135,20 @@ export class SeenItems {
   }
 
   isPast({ ms }: Item): boolean {
-    return ms === null || ms <= this.startMs;
+    return ms === null || ms <= this.startMs || this.#flags.ids.has(futureFlag);
   }
 
   /** `items` is the listing in the server's order. `filtersByTime`: the request contains the timestamp. */
   advance(items: readonly Item[], direction: Direction | null, filtersByTime: boolean): Progress {
     if (items.length === 0) return { fresh: [], offset: null };
+    if ([...(this.#above ?? []), ...items].filter((item) => !this.isPast(item)).length > recentMax) {
+      const problem = `Over ${recentMax} items are dated ahead, so new ones with earlier times may be missed.`;
+      this.#flags.raise({ id: futureFlag, problem, set: [unitOption, "none"] });
+    }
     const ordered = direction === "DESC" ? items.toReversed() : items;
     const fresh = this.#freshIn(ordered, direction);
     const last = ordered.at(-1)!.fields;
-    const past = ordered.findLast((item) => this.isPast(item))?.fields ?? this.newest;
+    const past = ordered.findLast((item) => item.canResume && this.isPast(item))?.fields ?? this.newest;
     const newest = filtersByTime || past === last ? past : { ...last, timestamp: past.timestamp ?? null };
     const forgotten =
       direction === null && items.length > rememberedMax ? items.length - rememberedMax : null;
@@ -153,10 +162,6 @@ export class SeenItems {
     const above = this.#moveFloor(ordered);
     const recent = above.filter((item) => !this.#fingerprints!.has(item.fingerprint));
     const open = above.filter((item) => this.#isOpen(item)).slice(-rememberedMax);
-    if (recent.length > recentMax) {
-      const remedy = `set ${unitOption}=none if they do not state when an item changed`;
-      throw new ConfigError(`more than ${recentMax} timestamps are in the future; ${remedy}`, unitOption);
-    }
     const memory = {
       [seenField]: [...this.#fingerprints].join("") + (this.#isComplete ? "" : partialMark),
       ...(this.#floor === null ? {} : { [floorField]: String(this.#floor) }),
@@ -174,7 +179,7 @@ export class SeenItems {
 
   /** Whether an item that was dated in the future, and so did not advance the offset, is past by now. */
   #isAhead(ordered: readonly Item[]): boolean {
-    const past = ordered.findLast((item) => this.isPast(item));
+    const past = ordered.findLast((item) => item.canResume && this.isPast(item));
     return past !== undefined && (this.distance(past) ?? 1n) > 0n;
   }
 
@@ -191,8 +196,10 @@ export class SeenItems {
     const skipped = new Set(ordered.filter((item, at) => isForgotten(item, at) && !isAbove(item)));
     const skippedMax = this.#isComplete && this.#fingerprints!.size < rememberedMax ? 0 : this.#forgotten;
     if (direction === null && typeof skippedMax === "number" && skipped.size > skippedMax) {
-      const remedy = `request it sorted by time, and set ${directionOption}`;
-      throw new ConfigError(`new items do not appear at the end of the listing; ${remedy}`, directionOption);
+      const problem =
+        "New items do not appear at the end of the long listing, so some are missed. If it is not " +
+        "newest-first, request it sorted by time.";
+      this.#flags.raise({ id: "unknown-order:listing", problem, set: [directionOption, "DESC"] });
     }
     return ordered.filter((item) => unknown(item) && !skipped.has(item));
   }

@@ -56,10 +56,8 @@ export const httpSourceOptions = {
   "http.response.record.timestamp.unit": timestampUnit,
   "http.response.record.timestamp.parser.pattern": text("The Java pattern of non-ISO timestamps.", null),
   "http.response.record.timestamp.parser.zone": text("The time zone of timestamps without one.", "UTC"),
-  "behavior.on.gap": oneOf(
-    "If a newest-first listing misses the last item seen: fail or ignore.",
-    ["fail", "ignore"],
-    "fail",
+  "behavior.on.gap": unset(
+    oneOf("For a gap in a newest-first listing, instead of a flag.", ["fail", "ignore"], "fail"),
   ),
   "http.timer.interval.millis": duration(
     "The polling interval in milliseconds. poll.interval.ms overrides it.",

@@ -4,8 +4,8 @@ import { quoted } from "../../../base/quoted.ts";
 import { canOnlyBeMillis, dayMs, tryParseTimestamp } from "../../data/calendar.ts";
 import { fullYear, JavaDateFormat } from "../../data/java-date-format.ts";
 import { jsonFormText } from "../../data/json-form.ts";
-import { nanosPer } from "../../data/unix-unit.ts";
-import { ConfigError } from "../../errors.ts";
+import { likelyUnit, nanosPer } from "../../data/unix-unit.ts";
+import type { Flags } from "../../flags.ts";
 import type { HttpSourceOptions } from "./source-options.ts";
 
 export const unitOption = "http.response.record.timestamp.unit";
@@ -25,6 +25,8 @@ export function fieldText(value: unknown): string {
   return typeof value === "string" ? value : jsonFormText(value);
 }
 
+const nanosOf = (ms: number): bigint | null => (Number.isNaN(ms) ? null : BigInt(ms) * 1_000_000n);
+
 export class Timestamps {
   readonly #options: HttpSourceOptions;
 
@@ -36,21 +38,20 @@ export class Timestamps {
   position(value: unknown): bigint | null {
     const text = fieldText(value);
     const pattern = this.#options[patternOption];
-    if (this.#isOnlyPattern(text)) return BigInt(this.#parse(text, pattern!)) * 1_000_000n;
+    if (this.#isOnlyPattern(text)) return nanosOf(this.#parse(text, pattern!));
     const [, whole, fraction = ""] = numeric.exec(text) ?? [];
     if (whole !== undefined) return BigInt(whole + fraction.padEnd(6, "0").slice(0, 6));
     const exact = tryParseTimestamp(text.replace(/ (?:UTC|GMT)$/, "Z"));
     if (exact !== null || (value ?? "") === "") return exact;
     const ms = spelledOut.test(text) ? Date.parse(text) : Number.NaN;
-    if (!Number.isNaN(ms)) return BigInt(ms) * 1_000_000n;
-    return pattern === null ? null : BigInt(this.#parse(text, pattern)) * 1_000_000n;
+    return nanosOf(Number.isNaN(ms) && pattern !== null ? this.#parse(text, pattern) : ms);
   }
 
-  /** Milliseconds since 1970. */
+  /** Milliseconds since 1970. Unknown formats are read with the month first, which `ofRecord` flags. */
   ms(value: unknown): number | null {
     const text = fieldText(value);
     const position = this.position(value);
-    if (position === null) return null;
+    if (position === null) return (text !== "" && Date.parse(`${text} UTC`)) || null;
     if (this.#isOnlyPattern(text)) return Number(position / 1_000_000n);
     const unit = numeric.test(text) ? this.#options[unitOption] : null;
     const nanos = unit === null || unit === "none" ? position : (position * nanosPer(unit)) / 1_000_000n;
@@ -59,23 +60,27 @@ export class Timestamps {
     return this.#parse(new Date(ms).toISOString(), "yyyy-MM-dd'T'HH:mm:ss.SSS'Z'");
   }
 
-  /** The timestamp for an item's record. Null if the value is no time. Throws ConfigError if in doubt. */
-  ofRecord(value: unknown): number | null {
-    const unit = this.#options[unitOption];
-    if (unit === "none" || value === undefined) return null;
+  /** The timestamp for an item's record. Null if the value is no time, or if its meaning is in doubt. */
+  ofRecord(value: unknown, flags: Flags): number | null {
+    const { [unitOption]: unit, [patternOption]: pattern } = this.#options;
+    if (unit === "none" || (value ?? "") === "") return null;
     const text = fieldText(value);
     const ms = this.ms(value);
-    if (ms === null && !Number.isNaN(Date.parse(text))) {
-      const remedy = `set ${patternOption} and ${zoneOption}, or ${unitOption}=none`;
-      throw new ConfigError(`the timestamp ${quoted(text)} is not in ISO 8601; ${remedy}`, patternOption);
+    if (this.position(value) === null) {
+      const problem = `The timestamp ${quoted(text)} is not in ${pattern ?? "ISO 8601"}, so it is unreliable.`;
+      if (ms !== null || pattern !== null)
+        flags.raise({
+          id: "time-format:items",
+          problem: `${problem} Set ${patternOption} and ${zoneOption}.`,
+        });
+      return null;
     }
     if (ms === null || ms < 0 || ms > dateMaxMs) return null;
-    if (this.#isOnlyPattern(text)) return ms;
     // Without a unit, a number must be milliseconds, or too small for a time in any unit.
-    if (unit !== null || !numeric.test(text) || canOnlyBeMillis(ms)) return ms;
-    if (ms < 1e8) return null;
-    const remedy = `set ${unitOption} to its unit, such as seconds, or to none if it is not a time`;
-    throw new ConfigError(`the timestamp ${text} has no known unit; ${remedy}`, unitOption);
+    if (unit !== null || this.#isOnlyPattern(text) || !numeric.test(text) || canOnlyBeMillis(ms)) return ms;
+    const problem = `The timestamp ${text} has no known unit, so records get the current time.`;
+    if (ms >= 1e8) flags.raise({ id: "time-unit:items", problem, set: [unitOption, likelyUnit(ms)] });
+    return null;
   }
 
   /** The timestamp `ms` later, in the same form. A number counts as milliseconds. */
@@ -104,12 +109,10 @@ export class Timestamps {
     return new JavaDateFormat(pattern, this.#options[zoneOption]);
   }
 
+  /** NaN if the text does not fit. */
   #parse(text: string, pattern: string): number {
     // A record's timestamp cannot precede 1970. The earlier of two times keeps the items in their order.
     const choices = { year: (year: number) => fullYear(year, 1970, patternOption), repeated: Math.min };
-    const ms = this.#format(pattern).parse(text, choices);
-    if (ms !== null) return ms;
-    const problem = `the timestamp ${quoted(text)} does not fit ${pattern}`;
-    throw new ConfigError(`${problem}; check ${patternOption} and ${zoneOption}`, patternOption);
+    return this.#format(pattern).parse(text, choices) ?? Number.NaN;
   }
 }
