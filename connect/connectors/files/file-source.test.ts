@@ -35,6 +35,8 @@ function follow(content: string | Uint8Array | null, options = {}, offset?: Sour
 }
 
 const skipping = { "file.missing.lines": "skip" };
+const failing = { "file.missing.lines": "fail" };
+const flagged = (text: string) => [{ problem: expect.stringContaining(text) }];
 
 function writeOld(path: string, content: string | Uint8Array, seconds = 10_000): void {
   writeFileSync(path, content);
@@ -224,12 +226,13 @@ describe("rotation", () => {
     expect(await source.poll()).toEqual(["new"]);
   });
 
-  test("an unreadable file that replaces an old one before the log is seen fails the task", async () => {
+  test("an unreadable file that replaces an old one before the log is seen is flagged", async () => {
     const { file, source } = follow(null);
     writeOld(`${file}.1.xz`, "old");
     await source.poll();
     writeFileSync(`${file}.1.xz`, "new");
-    await expect(source.poll()).rejects.toThrow("cannot be read");
+    await source.poll();
+    expect(source.raised).toMatchObject(flagged("cannot be read"));
   });
 
   test("a file rotated before the first poll stays unread if it is compressed later", async () => {
@@ -343,7 +346,7 @@ describe("rotation", () => {
     expect(source.records.map(({ value }) => value)).toEqual(["1", "2", "3", "4"]);
   });
 
-  test("a deleted file is read to its end, and a loss during a stop fails the task", async () => {
+  test("a deleted file is read to its end, and a loss during a stop is flagged", async () => {
     const { file, source } = follow("1\n");
     await source.poll();
     appendFileSync(file, "2\n");
@@ -352,62 +355,70 @@ describe("rotation", () => {
     expect(await source.poll()).toEqual(["2", "3"]);
     source.restart();
     writeFileSync(file, "4\n5\n");
-    await expect(source.poll()).rejects.toThrow(/after byte 2.*file\.missing\.lines=skip/);
-    expect(await new PolledSource(fileSource, { file, ...skipping }, source.offset).poll()).toEqual([
-      "4",
-      "5",
-    ]);
+    expect([await source.poll(), source.raised]).toMatchObject([["4", "5"], flagged("after byte 2")]);
   });
 
   test.each([
-    ["a.log.2", "a.log.1.xz", "cannot be read"],
-    ["a.log.3", "a.log.1", "is missing"],
-    ["a.log.2", "other", "is missing"],
-    ["a.log.1", "a.log-20260101", "where it belongs"],
-  ])("after %s, %s fails the task until its lines may be skipped", async (own, next, problem) => {
+    ["a.log.2", "a.log.1.xz", "cannot be read", ["3"]],
+    ["a.log.3", "a.log.1", "is missing", ["2", "3"]],
+    ["a.log.2", "other", "is missing", ["3"]],
+    ["a.log.1", "a.log-20260101", "where it belongs", ["2", "3"]],
+  ])("after %s, %s is flagged unless file.missing.lines is set", async (own, next, problem, lines) => {
     const { folder, file, source } = follow("1\n");
     await source.poll();
     renameSync(file, join(folder, own));
-    writeFileSync(join(folder, next), "2\n");
-    utimesSync(join(folder, next), 4e9, 4e9);
+    writeOld(join(folder, next), "2\n", 4e9);
     writeFileSync(file, "3\n");
-    await expect(source.poll()).rejects.toMatchObject({
-      name: "ConfigError",
-      message: expect.stringContaining(problem),
-    });
-    expect(await new PolledSource(fileSource, { file, ...skipping }, source.offset).poll()).toContain("3");
+    const [strict, lenient] = [failing, skipping].map(
+      (more) => new PolledSource(fileSource, { file, ...more }, source.offset),
+    );
+    await expect(strict!.poll()).rejects.toThrow(new RegExp(`${problem}.*file.missing.lines=skip`));
+    expect([(await lenient!.poll()).at(-1), lenient!.raised]).toEqual(["3", []]);
+    expect([await source.poll(), await source.poll()]).toEqual([lines, []]);
+    expect(source.raised).toMatchObject(flagged(problem));
   });
 
-  test("if neither names nor times give an order, the task fails until the files are renamed", async () => {
+  test("an archive that is cut off is read as far as it goes, and flagged", async () => {
+    const { file, source } = follow("first\n");
+    await source.poll();
+    renameSync(file, `${file}.2`);
+    writeOld(`${file}.1.gz`, cutOffArchive(), 4e9);
+    writeFileSync(file, "last\n");
+    const lines = await source.poll();
+    expect([lines[0], lines.at(-1), await source.poll()]).toEqual(["0", "last", []]);
+    expect(source.raised).toMatchObject(flagged("is damaged"));
+  });
+
+  test("if neither names nor times give an order, the files are read once and flagged", async () => {
     const { folder, file, source } = follow("1\n");
     utimesSync(file, 1, 1);
     await source.poll();
     const own = join(folder, "a-12-30.log");
-    const next = join(folder, "a-12-31.log");
     renameSync(file, own);
-    writeFileSync(next, "3\n");
-    utimesSync(next, 2, 2);
+    writeOld(join(folder, "a-12-31.log"), "3\n", 2);
     appendFileSync(own, "2\n");
+    expect([await source.poll(), await source.poll()]).toEqual([["2"], []]);
     writeFileSync(file, "4\n");
-    await expect(source.poll()).rejects.toThrow(/where it belongs.*start with the year/);
-    source.restart();
-    renameSync(own, `${file}.2026-12-30`);
-    renameSync(next, `${file}.2026-12-31`);
-    expect(await source.poll()).toEqual(["3", "4"]);
+    expect([await source.poll(), await source.poll()]).toEqual([["3", "4"], []]);
+    expect(source.raised).toMatchObject(flagged("where it belongs"));
   });
 
-  test("numbers that can count either way fail the task until the numbering is set", async () => {
+  test("numbers that can count either way are flagged unless the numbering is set", async () => {
     const { file, source } = follow("1\n");
     for (const number of [1, 2]) writeFileSync(`${file}.${number}.gz`, gzipSync("0\n"));
     await source.poll();
     source.restart();
-    writeFileSync(`${file}.1.gz`, gzipSync("1\n"));
+    writeOld(`${file}.1.gz`, gzipSync("1\n"), 4e9);
     writeFileSync(`${file}.2.gz`, gzipSync("2\n"));
-    utimesSync(`${file}.1.gz`, 4e9, 4e9);
     writeFileSync(file, "3\n");
-    await expect(source.poll()).rejects.toThrow("Set file.rotation.numbering");
-    const options = { file, "file.rotation.numbering": "highest-is-newest" };
-    expect(await new PolledSource(fileSource, options, source.offset).poll()).toEqual(["2", "3"]);
+    const [strict, told] = ["auto", "highest-is-newest"].map(
+      (numbering) =>
+        new PolledSource(fileSource, { file, "file.rotation.numbering": numbering }, source.offset),
+    );
+    await expect(strict!.poll()).rejects.toThrow("Set file.rotation.numbering");
+    expect([await told!.poll(), told!.raised]).toEqual([["2", "3"], []]);
+    expect([await source.poll(), await source.poll()]).toEqual([["2", "3"], []]);
+    expect(source.raised).toMatchObject(flagged("not certain"));
   });
 
   // Some setups keep the modification time when they compress, and some do not.
@@ -485,9 +496,8 @@ describe("rotation", () => {
     writeFileSync(`${file}.1.xz`, "packed");
     rmSync(`${file}.1`);
     if (content === "nothing") utimesSync(`${file}.1.xz`, 1_000, 1_000);
-    else await expect(source.poll()).rejects.toThrow(/1\.xz cannot be read/);
-    const options = content === "nothing" ? {} : skipping;
-    expect(await new PolledSource(fileSource, { file, ...options }, source.offset).poll()).toEqual(["3"]);
+    expect(await source.poll()).toEqual(["3"]);
+    expect(source.raised).toMatchObject(content === "nothing" ? [] : flagged("1.xz cannot be read"));
   });
 
   test("neither xz while the log is open nor a truncation after it was read loses a line", async () => {

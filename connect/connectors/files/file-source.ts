@@ -6,13 +6,14 @@ import { dirname } from "node:path";
 import { addAbortSignal, type Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isatty, ReadStream } from "node:tty";
+import { isDeepStrictEqual } from "node:util";
 import { isMainThread } from "node:worker_threads";
 import { crc32 } from "node:zlib";
 import { type Encoding, encodingOf } from "../../../base/formats/encoding.ts";
 import { type Source, type SourceContext, type SourceRecord, source } from "../../connector.ts";
 import type { Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
-import { duration, filePath, integer, type OptionsOf, oneOf, text } from "../../options.ts";
+import { duration, filePath, integer, type OptionsOf, oneOf, text, unset } from "../../options.ts";
 import { copyOffset, DeferredOffset } from "../../task/source-offsets.ts";
 import { findWriters, nullIfMissing } from "./file-access.ts";
 import { charset, formatProblem } from "./format-options.ts";
@@ -37,15 +38,11 @@ const table = {
     ["fail", "replace"],
     "fail",
   ),
-  "file.rotation.numbering": oneOf(
-    "How rotated files are numbered. auto fails if in doubt.",
-    numberings,
-    "auto",
+  "file.rotation.numbering": unset(
+    oneOf("How rotated files are numbered. In doubt, auto fails instead of flagging.", numberings, "auto"),
   ),
-  "file.missing.lines": oneOf(
-    "If a rotated file is gone or unreadable, fail the task or skip it with a warning.",
-    ["fail", "skip"],
-    "fail",
+  "file.missing.lines": unset(
+    oneOf("For a rotated file that is gone or unreadable, instead of a flag.", ["fail", "skip"], "fail"),
   ),
   "batch.size": integer("The maximum number of lines in a batch.", 2_000, { min: 1 }),
   "poll.interval.ms": duration("Polling interval in milliseconds.", 500),
@@ -62,6 +59,7 @@ type Batches = AsyncGenerator<SourceRecord<LogOffset>[]>;
 
 const valueSchema: Schema = { type: "string" };
 const lineBytesMax = 64 * 1024 * 1024;
+const numberingOption = "file.rotation.numbering";
 const preexistingMax = 32;
 /** How far the clock of a file server may be behind. */
 const clockSkewMs = 600_000;
@@ -160,11 +158,14 @@ async function* readLines(
     yield* batchesOf(decoder.push(chunk), file.path, offsetOf, context);
     checkLength(decoder, file.path);
   }
-  if (isComplete && decoder !== null)
+  if (isComplete && decoder !== null && !file.isDamaged)
     yield* batchesOf(decoder.push(new Uint8Array(0), true), file.path, offsetOf, context);
 }
 
 const startOf = ({ inode }: LogFile): LogPosition => ({ position: 0, inode, checksum: 0 });
+
+const unreadable = ({ path }: RotatedFile): string =>
+  `${path} cannot be read. Make it readable, or decompress it`;
 
 /** Kafka counts characters instead of bytes, so its positions can be in the middle of a line. */
 async function lineStartBefore(file: LogFile, position: number, context: Context): Promise<LogPosition> {
@@ -200,6 +201,8 @@ class Poll {
   readonly #held: HeldFiles;
   readonly #opened: LogFile[];
   #offset: LogOffset;
+  /** Listed once, so that all searches of a poll see the same files. */
+  #listing: Promise<RotatedFile[]> | null = null;
   /** The last file that this poll has finished reading. */
   #left: LogFile | null = null;
 
@@ -229,8 +232,10 @@ class Poll {
     const current = await this.#open(this.#path, false);
     stalled(current === null ? `${this.#path} does not exist` : null);
     const { size = 0, modifiedMs = 0 } = (await current?.status()) ?? {};
-    const file = await (offset.checksum === undefined ? this.#firstFile(current) : this.#fileOf(current));
+    const file = await this.#firstFile(current);
     if (file !== null) {
+      const { preexisting: _, ...rest } = offset;
+      if (offset.checksum === undefined) this.#offset = { ...rest, ...startOf(file) };
       this.#held.file = file;
       yield* this.#lateLines();
     }
@@ -243,7 +248,7 @@ class Poll {
       const start = isInside
         ? await lineStartBefore(current, offset.position, this.#context)
         : startOf(current);
-      this.#offset = { ...start, modifiedMs, older: (await rotatedFiles(this.#path)).length };
+      this.#offset = { ...start, modifiedMs, older: (await this.#rotated()).length };
       this.#held.file = current;
       yield [{ offset: this.#offset }];
     }
@@ -256,7 +261,7 @@ class Poll {
     const { position, checksum, preexisting } = this.#offset;
     if (position > 0 || checksum !== undefined || preexisting !== undefined) return;
     const hasFolder = (await stat(dirname(this.#path)).catch(nullIfMissing)) !== null;
-    const listed = hasFolder ? await rotatedFiles(this.#path) : [];
+    const listed = hasFolder ? await this.#rotated() : [];
     // Just late enough that none of them counts as changed, even if its time was rounded down.
     const newestMs = listed.at(-1)?.modifiedMs ?? 0;
     const afterNewestMs = newestMs + (newestMs % 1_000 === 0 ? 1_000 : 1);
@@ -267,55 +272,19 @@ class Poll {
     // The newest ones can still get a later time, by compression or a copy.
     for (const [index, rotated] of listed.entries()) {
       if (index < listed.length - preexistingMax && !mayHaveChanged(rotated, modifiedMs)) continue;
-      // An old archive that is cut off has no end, and needs none while it stays untouched.
-      const end = await (await this.#openRotated(rotated))?.end().catch(() => undefined);
+      const end = await (await this.#openRotated(rotated))?.end();
       if (end !== undefined && end.position > 0)
         ends.push(`${end.position}:${end.checksum}:${rotated.inode}`);
     }
     yield [{ offset: { position, modifiedMs, older: listed.length, preexisting: ends.join() } }];
   }
 
-  /** The oldest file that was rotated since the log was found absent. Moves the offset to its start. */
-  async #firstFile(current: LogFile | null): Promise<LogFile | null> {
-    const { preexisting, ...offset } = this.#offset;
-    if (preexisting === undefined || offset.position > 0) return null;
-    const ends = [...preexisting.matchAll(/(\d+):(\d+):([^,]*)/g)].map(([, position, checksum, inode]) => ({
-      end: { position: Number(position), checksum: Number(checksum) },
-      inode,
-    }));
-    const numbering = this.#context.options["file.rotation.numbering"];
-    const listed = (await rotatedFiles(this.#path)).filter(({ inode }) => inode !== current?.inode);
-    let first: { file: LogFile; rotated: RotatedFile } | null = null;
-    for (const rotated of listed.filter((one) => mayHaveChanged(one, offset.modifiedMs))) {
-      const file = await this.#openRotated(rotated);
-      // A longer file may be an old one with a late line, or a new one that only has the same header.
-      const isOld = async ({ end, inode }: (typeof ends)[number]): Promise<boolean> =>
-        (await file?.contains(end)) === true &&
-        ((inode === rotated.inode && end.position > contextBytes) ||
-          (await file!.bytes(end.position, 1)).length === 0);
-      if ((await Promise.all(ends.map(isOld))).includes(true)) continue;
-      if (await this.#isCopy(rotated, [current])) continue;
-      if (!rotated.isCertain)
-        this.#context.warn(
-          `${rotated.path} may be another log or a backup, so reading does not start there.`,
-        );
-      else if (file === null)
-        this.#missing(`${rotated.path} cannot be read. Make it readable, or decompress it`);
-      else if (first === null || filesAfter(rotated, listed, {}, numbering)?.files.includes(first.rotated))
-        first = { file, rotated };
-    }
-    if (first !== null) this.#offset = { ...offset, ...startOf(first.file) };
-    return first?.file ?? null;
-  }
-
   /** Lines that were appended to the previous file after the writer seemed to have left it. */
   async *#lateLines(): Batches {
     const { previous } = this.#offset;
     if (previous === undefined) return;
-    if (this.#held.previous === undefined) {
-      const listed = (await rotatedFiles(this.#path)).filter(({ inode }) => inode !== this.#held.file?.inode);
-      this.#held.previous = await this.#find(previous, listed, previous.position > contextBytes);
-    }
+    if (this.#held.previous === undefined)
+      this.#held.previous = await this.#find(previous, this.#held.file, previous.position > contextBytes);
     const file = this.#held.previous;
     if (file === null) return;
     const { size, isDeleted } = await file.status();
@@ -339,14 +308,14 @@ class Poll {
     const head = (await current?.bytes(0, contextBytes)) ?? Buffer.alloc(0);
     // If the task stops below, it may not find this file again.
     yield* this.#lines(file, file.isCompressed);
-    const later = await this.#rotatedAfter(file, current);
+    const later = await this.#rotatedAfter(file, current, head.length > 0);
     let last = file;
     for (const next of head.length > 0 ? [...later, current!] : later) {
       yield* this.#lines(last, await isClosed(last));
       // If the log was copied and truncated again meanwhile, the next poll finds that copy.
       if (next === current && !head.equals(await current.bytes(0, head.length))) return false;
       const { modifiedMs, older, previous: _, ...previous } = this.#offset;
-      const count = next === current ? (await rotatedFiles(this.#path)).length : (older ?? Number.NaN) + 1;
+      const count = next === current ? (await this.#rotated()).length : (older ?? Number.NaN) + 1;
       const history = {
         ...(modifiedMs === undefined ? {} : { modifiedMs }),
         ...(count >= 0 ? { older: count } : {}),
@@ -369,45 +338,45 @@ class Poll {
       this.#held.file = file;
       yield batch;
     }
+    if (file.isDamaged) this.#missing(`${file.path} is damaged. Restore it`);
   }
 
   /** The files that were rotated after `file` and before `current`, oldest first. */
-  async #rotatedAfter(file: LogFile, current: LogFile | null): Promise<LogFile[]> {
-    const all = await rotatedFiles(this.#path);
-    const listed = all.filter(({ inode }) => inode !== current?.inode);
+  async #rotatedAfter(file: LogFile, current: LogFile | null, isStarted: boolean): Promise<LogFile[]> {
+    const { options } = this.#context;
+    const all = await this.#rotated();
+    const listed = await this.#rotated(current);
     const { modifiedMs } = await file.status();
     const own = listed.find(({ inode }) => inode === file.inode) ?? (await this.#copyOf(file, listed));
-    try {
-      const numbering = this.#context.options["file.rotation.numbering"];
-      // The current file has a rotated name too if it was renamed just now, or if the log is a link to it.
-      const after = own && filesAfter(own, all, this.#offset, numbering);
-      if (after?.hasGap) this.#missing(`A file that was rotated after ${own!.path} is missing. Restore it`);
-      const later: LogFile[] = [];
-      for (const rotated of after?.files ?? []) {
-        if (rotated.inode === current?.inode) break;
-        const next = await this.#openRotated(rotated);
-        if (next !== null) later.push(next);
-        else this.#missing(`${rotated.path} cannot be read. Make it readable, or decompress it`);
-      }
-      for (const rotated of listed) {
-        const isInSeries = rotated.series === own?.series;
-        if (rotated === own || (isInSeries ? after !== null : !rotated.isCertain)) continue;
-        if (rotated.modifiedMs <= (isInSeries ? (this.#offset.modifiedMs ?? modifiedMs) : modifiedMs))
-          continue;
-        if (await this.#isCopy(rotated, [file, ...later, current, this.#held.previous])) continue;
-        this.#missing(
-          `${rotated.path} may have unread lines, but its name does not say where it belongs. ` +
-            "Name the rotated files alike, with numbers or dates that start with the year, or move it away",
-        );
-      }
-      return later;
-    } catch (error) {
+    // The current file has a rotated name too if it was renamed just now, or if the log is a link to it.
+    const after = own && filesAfter(own, all, this.#offset, options[numberingOption]);
+    const later = new Map<RotatedFile, LogFile | null>();
+    for (const rotated of after?.files ?? []) {
+      if (rotated.inode === current?.inode) break;
+      later.set(rotated, await this.#openRotated(rotated));
+    }
+    const misplaced: RotatedFile[] = [];
+    for (const rotated of listed) {
+      const isInSeries = rotated.series === own?.series;
+      if (rotated === own || (isInSeries ? after !== null : !rotated.isCertain)) continue;
+      if (rotated.modifiedMs <= (isInSeries ? (this.#offset.modifiedMs ?? modifiedMs) : modifiedMs)) continue;
+      if (await this.#isCopy(rotated, [file, ...later.values(), current, this.#held.previous])) continue;
+      misplaced.push(rotated);
+    }
+    if (after?.hasGap || after?.isInDoubt || misplaced.length > 0) {
       // A rotation in progress leaves gaps for a moment.
       await sleep(200);
-      throw JSON.stringify(await rotatedFiles(this.#path)) === JSON.stringify(all)
-        ? error
-        : new FolderChanged();
+      if (!isDeepStrictEqual(await rotatedFiles(this.#path), all)) throw new FolderChanged();
     }
+    if (after?.hasGap) this.#missing(`A file that was rotated after ${own!.path} is missing. Restore it`);
+    if (after?.isInDoubt) this.#doubtNumbering();
+    for (const rotated of misplaced) {
+      if (this.#readsMisplaced(rotated)) later.set(rotated, await this.#openRotated(rotated));
+    }
+    // Without a certain order, the next poll could not tell which of them it has read, unless it is past all.
+    if (!isStarted && (after?.isInDoubt || misplaced.some((rotated) => later.has(rotated)))) return [];
+    for (const [rotated, opened] of later) if (opened === null) this.#missing(unreadable(rotated));
+    return [...later.values()].filter((opened) => opened !== null);
   }
 
   /** The copy that a deleted file has left, usually a compressed one. */
@@ -428,50 +397,58 @@ class Poll {
     return end !== undefined && (await Promise.all(files.map((file) => file?.contains(end)))).includes(true);
   }
 
-  /** Finds the file that the offset was taken in, or a copy of it. */
-  async #fileOf(current: LogFile | null): Promise<LogFile | null> {
-    const offset = this.#offset;
+  /** The file that the offset was taken in, or a copy of it. For a log that was absent, its first file. */
+  async #firstFile(current: LogFile | null): Promise<LogFile | null> {
+    const { offset, options, warn } = this.#context;
+    const { position, modifiedMs } = offset;
+    if (offset.checksum === undefined && (offset.preexisting === undefined || position > 0)) return null;
     const isInCurrent = (await current?.contains(offset)) === true;
     const isSame = isInCurrent && current!.inode === offset.inode;
-    if (isSame && (await current!.status()).modifiedMs === offset.modifiedMs) return current;
+    if (isSame && (await current!.status()).modifiedMs === modifiedMs) return current;
     const { file } = this.#held;
     if (!isSame && file !== null && file.inode !== current?.inode && (await file.contains(offset))) {
       // Editors and rsync replace a file with a longer copy.
-      const isReplaced = isInCurrent && offset.position > 0 && (await file.status()).isDeleted;
+      const isReplaced = isInCurrent && position > 0 && (await file.status()).isDeleted;
       if (!isReplaced || !(await current!.contains(await file.end()))) return file;
     }
-    const listed = (await rotatedFiles(this.#path)).filter(({ inode }) => inode !== current?.inode);
-    const renamed = await this.#find(offset, listed, false);
-    const { position, modifiedMs, previous } = offset;
-    let first = renamed && { file: renamed, rotated: listed.find(({ inode }) => inode === renamed.inode)! };
+    const listed = await this.#rotated(current);
+    const renamed = await this.#find(offset, current, false);
+    const isGone =
+      !renamed && (current?.inode !== offset.inode || listed.length > (offset.older ?? Infinity));
+    let first = listed.find(({ inode }) => inode === renamed?.inode);
     // Logs with the same beginning all match an early offset, and a new log can reuse the inode. The oldest
     // match is taken.
     for (const rotated of modifiedMs === undefined ? [] : listed) {
-      if (rotated === first?.rotated || !rotated.isCertain || !mayHaveChanged(rotated, modifiedMs)) continue;
-      if (position === 0 && rotated.modifiedMs === modifiedMs) continue;
-      const copy = await this.#openRotated(rotated);
-      // Every file contains position 0, so none that follows shows that this one was passed over.
-      const isRotated = current?.inode !== offset.inode || listed.length > (offset.older ?? listed.length);
-      if (
-        copy === null &&
-        position === 0 &&
-        renamed === null &&
-        isRotated &&
-        rotated.modifiedMs > modifiedMs!
-      )
-        this.#missing(`${rotated.path} cannot be read. Make it readable, or decompress it`);
-      if (copy === null || !(await copy.contains(offset))) continue;
-      if (previous !== undefined && previous.position > position && (await copy.contains(previous))) continue;
+      if (rotated === first || !(await this.#mayBeFirst(rotated, isGone))) continue;
       if (await this.#isCopy(rotated, [renamed ?? current])) continue;
-      const numbering = this.#context.options["file.rotation.numbering"];
-      if (first === null || filesAfter(rotated, listed, {}, numbering)?.files.includes(first.rotated))
-        first = { file: copy, rotated };
+      const after = first && filesAfter(rotated, listed, {}, options[numberingOption]);
+      if (!rotated.isCertain) warn(`${rotated.path} may be another log or a backup, so it is not read.`);
+      else if ((await this.#openRotated(rotated)) === null) this.#missing(unreadable(rotated));
+      else if (after?.isInDoubt) this.#doubtNumbering();
+      else if (first === undefined || after?.files.includes(first)) first = rotated;
     }
-    return first?.file ?? (isInCurrent ? current : await this.#find(offset, listed, true));
+    if (first !== undefined) return await this.#openRotated(first);
+    return isInCurrent ? current : await this.#find(offset, current, true);
+  }
+
+  /** `isGone` says that the file of the offset has been rotated, and has lost its inode. */
+  async #mayBeFirst(rotated: RotatedFile, isGone: boolean): Promise<boolean> {
+    const { offset } = this.#context;
+    const { position, modifiedMs = 0, previous, preexisting = "" } = offset;
+    if (!mayHaveChanged(rotated, modifiedMs)) return false;
+    const file = await this.#openRotated(rotated);
+    if (offset.checksum === undefined) return file === null || !(await file.isAmong(preexisting));
+    if (!rotated.isCertain || (position === 0 && rotated.modifiedMs === modifiedMs)) return false;
+    // Every file contains position 0, so none that follows shows that this one was passed over.
+    if (file === null) return position === 0 && isGone && rotated.modifiedMs > modifiedMs;
+    const isPrevious =
+      previous !== undefined && previous.position > position && (await file.contains(previous));
+    return !isPrevious && (await file.contains(offset));
   }
 
   /** The renamed file that contains the position or, with `takesCopy`, the latest copy that does. */
-  async #find(at: LogPosition, listed: readonly RotatedFile[], takesCopy: boolean): Promise<LogFile | null> {
+  async #find(at: LogPosition, except: LogFile | null, takesCopy: boolean): Promise<LogFile | null> {
+    const listed = await this.#rotated(except);
     const renamed = listed.filter(({ inode, isCompressed }) => inode === at.inode && !isCompressed);
     // A backup may end before the log did.
     const copies = listed.toReversed().sort((one, other) => Number(other.isCertain) - Number(one.isCertain));
@@ -482,6 +459,11 @@ class Poll {
     return null;
   }
 
+  async #rotated(except?: LogFile | null): Promise<RotatedFile[]> {
+    this.#listing ??= rotatedFiles(this.#path);
+    return (await this.#listing).filter(({ inode }) => inode !== except?.inode);
+  }
+
   /** The content of the offset is gone. Nothing is missing if the task had just read all of it. */
   async #checkTruncation(current: LogFile): Promise<void> {
     const { offset, options, warn } = this.#context;
@@ -489,7 +471,7 @@ class Poll {
     let isRead =
       file?.inode === current.inode && Date.now() - file.caughtUpMs < options["poll.interval.ms"] + 5_000;
     // A copy can end before the offset, because the log is truncated some time after it is copied.
-    for (const rotated of await rotatedFiles(this.#path)) {
+    for (const rotated of await this.#rotated()) {
       if (rotated.isCertain && rotated.modifiedMs > (offset.modifiedMs ?? 0))
         isRead &&= (await (await this.#openRotated(rotated))?.startsLike(offset)) === true;
     }
@@ -501,10 +483,31 @@ class Poll {
   }
 
   #missing(problem: string): void {
+    const { options, warn, flags } = this.#context;
     const option = "file.missing.lines";
-    if (this.#context.options[option] === "fail")
+    if (options[option] === "fail")
       throw new ConfigError(`${problem}. To continue without those lines, set ${option}=skip.`, option);
-    this.#context.warn(`Lines may have been skipped: ${problem}.`);
+    const loss = `Lines may have been skipped: ${problem}.`;
+    warn(loss);
+    if (options[option] === null) flags.raise({ id: "missing-lines:log", problem: loss });
+  }
+
+  #doubtNumbering(): void {
+    const problem =
+      `The order of the rotated files of ${this.#path} is not certain, so lines may be repeated or out of ` +
+      `order. Set ${numberingOption} to highest-is-oldest (logrotate) or highest-is-newest (Log4j 2).`;
+    if (this.#context.options[numberingOption] === "auto") throw new ConfigError(problem, numberingOption);
+    this.#context.flags.raise({ id: "order:numbers", problem, set: [numberingOption, "highest-is-oldest"] });
+  }
+
+  #readsMisplaced({ path }: RotatedFile): boolean {
+    const { options, flags } = this.#context;
+    const problem =
+      `${path} may have unread lines, but its name does not say where it belongs. ` +
+      "Name the rotated files alike, with numbers or dates that start with the year";
+    if (options["file.missing.lines"] !== null) this.#missing(problem);
+    else flags.raise({ id: "order:names", problem: `${problem}. Lines may be repeated or out of order.` });
+    return options["file.missing.lines"] === null;
   }
 
   async #open(path: string, isCompressed: boolean): Promise<LogFile | null> {
@@ -518,7 +521,8 @@ class Poll {
   async #openRotated({ path, inode, isCompressed }: RotatedFile): Promise<LogFile | null> {
     if (isCompressed && !/\.(?:gz|zst)$/.test(path)) return null;
     try {
-      const file = await this.#open(path, isCompressed);
+      const known = this.#opened.findLast((file) => file.inode === inode);
+      const file = known ?? (await this.#open(path, isCompressed));
       if (file?.inode !== inode) throw new FolderChanged();
       await file.bytes(0, 1);
       return file;

@@ -14,6 +14,7 @@ import {
   type OptionsOf,
   oneOf,
   text,
+  unset,
   unsupported,
 } from "../../options.ts";
 import { charset } from "./format-options.ts";
@@ -68,7 +69,9 @@ export const folderOptions = {
   ),
   "finished.path": filePath("Where finished files go. By default input.path/finished.", null, high),
   "error.path": filePath("Where to move invalid files. By default input.path/failed.", null, high),
-  "halt.on.error": flag("Fail at an invalid file, instead of moving it to error.path.", true),
+  "halt.on.error": unset(
+    flag("Fail at an invalid file, or with false move it to error.path. By default it is flagged.", true),
+  ),
   "file.minimum.age.ms": integer(
     "How long a file must be unchanged before it is read. By default 1000, or 10000 if its last line has " +
       "no line break.",
@@ -130,10 +133,12 @@ export const folderOptions = {
     "yyyy-MM-dd' 'HH:mm:ss",
   ]),
   "parser.timestamp.timezone": text("The time zone of timestamps that have none.", "UTC"),
-  "parser.timestamp.repeated.hour": oneOf(
-    "If a local time occurs twice: fail, or use the earlier or later one.",
-    ["fail", "earlier", "later"],
-    "fail",
+  "parser.timestamp.repeated.hour": unset(
+    oneOf(
+      "For a local time that occurs twice. By default later, with a flag.",
+      ["fail", "earlier", "later"],
+      "fail",
+    ),
   ),
   "parser.timestamp.two.digit.year.start": integer("The earliest year that yy can stand for.", null),
   "parser.timestamp.unit": unixUnit("The unit of JSON numbers."),

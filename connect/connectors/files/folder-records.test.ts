@@ -16,6 +16,12 @@ function sourceOf(name: string, content: string | Uint8Array, options = {}): Pol
 }
 
 const values = (...given: Parameters<typeof sourceOf>): Promise<unknown[]> => sourceOf(...given).poll();
+async function flagsOf(source: PolledSource): Promise<string> {
+  source.toleratesErrors = true;
+  await source.poll();
+  return source.raised.map(({ problem }) => problem).join();
+}
+
 const defaultsOf = (kind: string) =>
   spooldirDefaults[`com.github.jcustenborder.kafka.connect.spooldir.SpoolDir${kind}SourceConnector`];
 
@@ -34,7 +40,7 @@ test("long ids and decimals keep their digits, in the value and in the key", asy
 test("any column name is a field, but no name may appear twice", async () => {
   const [row] = await values("a.csv", "__proto__;constructor\n1;2\n");
   expect(jsonFormText(row)).toBe('{"__proto__":"1","constructor":"2"}');
-  await expect(values("a.csv", "id,id\n1,2\n")).rejects.toThrow('columns 1 and 2 are both named "id"');
+  expect(await flagsOf(sourceOf("a.csv", "id,id\n1,2\n"))).toContain('columns 1 and 2 are both named "id"');
 });
 
 test("text in another encoding is refused until file.charset names it", async () => {
@@ -121,11 +127,14 @@ test.each([
   ["a.jsonl", '{"ID":1}\n', { "key.fields": "id,part" }],
   ["a.csv", "order,ID\n1,1\n1,2\n", { "key.fields": "order,id" }],
   ["a.csv", "ID\n1\n", { "schema.generation.enabled": true, "schema.generation.key.fields": "id" }],
-])("a misspelled key field fails the task: %s with %j and %j", async (name, content, options) => {
-  const source = sourceOf(name, content, { ...options, "halt.on.error": false });
-  source.toleratesErrors = true;
-  const message = expect.stringMatching(/no field "id".*key\.fields/);
-  await expect(source.poll()).rejects.toMatchObject({ name: "ConfigError", message });
+])("a misspelled key field is flagged: %s with %j and %j", async (name, content, options) => {
+  const rows = content.split("\n").length - (name === "a.csv" ? 2 : 1);
+  // DELETE would leave no other copy, so the file is held back at that row.
+  for (const policy of ["MOVE", "DELETE"]) {
+    const source = sourceOf(name, content, { ...options, "cleanup.policy": policy });
+    expect(await flagsOf(source)).toMatch(/no field "id".*key\.fields/);
+    expect(source.records).toHaveLength(policy === "MOVE" ? rows : rows - 1);
+  }
 });
 
 test.each([
@@ -168,17 +177,35 @@ test("a date is read by the format that it fits, or is a bad record", async () =
 });
 
 test.each([
-  ["01/02/2024", { "date.formats": "dd/MM/yyyy,MM/dd/yyyy" }, "date.formats", "dd/MM/yyyy", "2024-02-01"],
-  ["01/02/65", { "date.formats": "dd/MM/yy" }, "two.digit.year.start", 1930, "1965-02-01"],
-  ["2024-10-27 02:30:00", { timezone: "Europe/Vienna" }, "repeated.hour", "earlier", "2024-10-27T00:30Z"],
-  [1706659200, {}, "unit", "seconds", "2024-01-31"],
-])("%s fails the task until an option says what it means", async (at, options, name, value, time) => {
-  const source = sourceOf("a.jsonl", JSON.stringify({ at }), { ...timed(options), "halt.on.error": false });
-  source.toleratesErrors = true;
-  const message = expect.stringContaining(`parser.timestamp.${name}`);
-  await expect(source.poll()).rejects.toMatchObject({ name: "ConfigError", message });
-  const settled = timed({ ...options, [name]: value });
-  expect(await values("a.jsonl", JSON.stringify({ at }), settled)).toEqual([{ at: new Date(time) }]);
+  ["01/02/2024", { "date.formats": "dd/MM/yyyy,MM/dd/yyyy" }, "2024-02-01", "date.formats", "2024-02-01"],
+  ["01/02/65", { "date.formats": "dd/MM/yy" }, "2065-02-01", "two.digit.year.start", "1965-02-01"],
+  ["2024-10-27 02:30:00", { timezone: "CET" }, "2024-10-27T01:30Z", "repeated.hour", "2024-10-27T01:30Z"],
+  [1706659200, {}, 1706659200, "unit", "2024-01-31"],
+])("%s is flagged until an option says what it means", async (at, options, guessed, name, time) => {
+  const source = sourceOf("a.jsonl", JSON.stringify({ at }), timed(options));
+  expect(await source.poll()).toEqual([{ at: new Date(guessed) }]);
+  const settled = sourceOf(
+    "a.jsonl",
+    JSON.stringify({ at }),
+    timed({ ...options, [name]: source.raised[0]!.set![1] }),
+  );
+  expect([await settled.poll(), settled.raised]).toEqual([[{ at: new Date(time) }], []]);
+});
+
+test("parser.timestamp.repeated.hour=fail stops the task", async () => {
+  const options = timed({ timezone: "CET", "repeated.hour": "fail" });
+  await expect(values("a.csv", "at\n2024-10-27 02:30:00\n", options)).rejects.toThrow("occurs twice");
+});
+
+test("a file is held back if its records would expire, and the file would be deleted", async () => {
+  const options = {
+    ...timed({}),
+    "timestamp.mode": "FIELD",
+    "timestamp.field": "at",
+    "cleanup.policy": "DELETE",
+  };
+  const source = sourceOf("a.jsonl", '{"at":1706659200}', options);
+  expect([await flagsOf(source), source.records]).toEqual([expect.stringContaining("unit=seconds"), []]);
 });
 
 test("a ragged row is one bad record", async () => {
@@ -193,9 +220,7 @@ test.each([
   ['a,b\n1,"2\n3,4\n5",6\n', "line 2: it has 3 cells"],
   ["title\na,b\n1,2\n", "no row fits"],
 ])("%j is an invalid file even if errors are tolerated", async (content, problem) => {
-  const source = sourceOf("a.csv", content);
-  source.toleratesErrors = true;
-  await expect(source.poll()).rejects.toThrow(problem);
+  expect(await flagsOf(sourceOf("a.csv", content))).toContain(problem);
 });
 
 test("schema generation gives string columns and a struct key", async () => {

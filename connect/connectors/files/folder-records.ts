@@ -11,6 +11,7 @@ import { quoted } from "../../../base/quoted.ts";
 import type { ConnectorContext, Problems, SourceRecord } from "../../connector.ts";
 import { type DateChoices, fullYear, JavaDateFormat } from "../../data/java-date-format.ts";
 import { parseJson } from "../../data/json-text.ts";
+import { type Raise, stop } from "../../data/raise.ts";
 import { Decimal, getField, isObject, type Schema, timestampName } from "../../data/schema.ts";
 import { unitNanos } from "../../data/unix-unit.ts";
 import { ConfigError, DataError } from "../../errors.ts";
@@ -122,19 +123,26 @@ export function problemIn(path: string, error: unknown): string {
   return message.startsWith(path) ? message : `${path}${error instanceof InputError ? "," : ":"} ${message}`;
 }
 
-/** Throws ConfigError, and so does the parser if a value can be two different times. */
-function dateParser(options: FolderOptions): DateParser {
+/** Throws ConfigError. The parser calls `raise` if a value can be two different times. */
+function dateParser(options: FolderOptions, raise: Raise): DateParser {
   const zone = options["parser.timestamp.timezone"];
-  const formats = options["parser.timestamp.date.formats"].map((one) => new JavaDateFormat(one, zone));
+  const patterns = "parser.timestamp.date.formats";
+  const formats = options[patterns].map((one) => new JavaDateFormat(one, zone));
   const century = "parser.timestamp.two.digit.year.start";
   const hour = "parser.timestamp.repeated.hour";
   const choices: DateChoices = {
-    year: (digits) => fullYear(digits, options[century], century),
+    year: (digits) => fullYear(digits, options[century], century, raise),
     repeated(earlier, later) {
-      if (options[hour] !== "fail") return options[hour] === "earlier" ? earlier : later;
-      throw new ConfigError(`The time occurs twice in ${zone}. Set ${hour} to earlier or later.`, hour);
+      const problem = `A time occurs twice in ${zone}, because the clocks go back, and may be an hour off.`;
+      const flag = { id: `repeated-hour:${hour}`, problem, set: [hour, "later"] } as const;
+      if (options[hour] === "fail") stop(flag);
+      if (options[hour] === null) raise(flag);
+      return options[hour] === "earlier" ? earlier : later;
     },
   };
+  // A record that is dated 1970 expires at once, and DELETE leaves no other copy of it.
+  const onUnit =
+    options["timestamp.mode"] === "FIELD" && options["cleanup.policy"] === "DELETE" ? stop : raise;
   return (value) => {
     const text = String(value);
     const unit = options["parser.timestamp.unit"];
@@ -142,20 +150,22 @@ function dateParser(options: FolderOptions): DateParser {
     const times = isCount && unit !== null ? [] : formats.map((format) => format.parse(text, choices));
     const [time, other] = new Set(times.filter((one) => one !== null));
     if (other !== undefined) {
-      const patterns = [time!, other].map((one) => formats[times.indexOf(one)]!.pattern).join(" and ");
-      const remedy = "Remove one of them from parser.timestamp.date.formats";
-      throw new ConfigError(`${quoted(text)} fits both ${patterns}, as different times. ${remedy}.`);
+      const [first, second] = [time!, other].map((one) => formats[times.indexOf(one)]!.pattern);
+      const problem = `${quoted(text)} is read as ${first}, but it also fits ${second}, as another time.`;
+      const rest = options[patterns].filter((pattern) => pattern !== second);
+      raise({ id: `time-format:${patterns}`, problem, set: [patterns, rest.join()] });
     }
     if (time !== undefined) return time;
     if (!isCount) throw new DataError(`${quoted(text)} matches none of parser.timestamp.date.formats`);
-    return Number((BigInt(value) * unitNanos(Number(value), unit, "parser.timestamp.unit")) / 1_000_000n);
+    const nanos = unitNanos(Number(value), unit, "parser.timestamp.unit", onUnit);
+    return Number((BigInt(value) * nanos) / 1_000_000n);
   };
 }
 
 /** Problems of the options that say how rows become records. */
 export function recordProblems(options: FolderOptions): Problems {
   try {
-    dateParser(options);
+    dateParser(options, stop);
   } catch (error) {
     const { message } = error as Error;
     const isZone = message.includes(options["parser.timestamp.timezone"]);
@@ -199,7 +209,7 @@ export class RecordBuilder {
     const { options } = context;
     this.#file = file;
     this.#context = context;
-    this.#parseDate = dateParser(options);
+    this.#parseDate = dateParser(options, (flag) => context.flags.raise(flag));
     this.#keySchema = keySchemaOf(options);
     this.#valueSchema = options["value.schema"];
     this.#spooldirHeaders = options["file.headers"] === "spooldir" ? spooldirHeaders(file) : null;
@@ -265,16 +275,16 @@ export class RecordBuilder {
   #checkKey(row: unknown, names: readonly string[], isCsv: boolean): void {
     const missing = names.filter((name) => fieldOf(row, name) === undefined);
     if (missing.length === 0) return;
-    const { options, warn } = this.#context;
+    const { options, warn, flags } = this.#context;
     const problem = `A record has no field ${quoted(missing[0]!)}`;
     const key = JSON.stringify(isCsv && names.map((name) => fieldOf(row, name)));
     if (missing.length === names.length || this.#partialKeys.has(key)) {
       const schemaOption = options["key.schema"] === null ? "schema.generation.key.fields" : "key.schema";
       const option = this.#keySchema === null ? "key.fields" : schemaOption;
-      throw new ConfigError(
-        `${problem}, so it has no key of its own. Correct ${option} or the file.`,
-        option,
-      );
+      const shared = `${problem}, so it has no key of its own. Correct ${option} or the file.`;
+      // With DELETE, there would be no other copy of the rows that compaction removes.
+      if (options["cleanup.policy"] === "DELETE") throw new ConfigError(shared, option);
+      flags.raise({ id: "missing-key:records", problem: `${this.#file.path}: ${shared}` });
     }
     if (isCsv && this.#partialKeys.size < partialKeysMax) this.#partialKeys.add(key);
     warn(`${problem}, so that part of its key is empty.`);

@@ -67,6 +67,18 @@ describe("each record once", () => {
     expect(source.records.map(({ value }) => value)).toEqual(rows(1, 2, 7, 8, 9));
   });
 
+  test("an invalid file is held back and flagged until it is corrected, while others are read", async () => {
+    const files = { "a.csv": 'id\n1\n"2\n', "b.csv": "id\n3\n" };
+    await expect(watch(files, { "halt.on.error": true }).source.poll()).rejects.toThrow("never closed");
+    const { put, left, source } = watch(files);
+    expect([await source.poll(), await source.poll()]).toEqual([rows(1, 3), []]);
+    source.restart();
+    expect([await source.poll(), ...source.flags.ids]).toEqual([[], "held-file:a.csv"]);
+    expect(left()).toEqual(["a.csv", "finished/b.csv"]);
+    put("a.csv", "id\n1\n2\n");
+    expect([await source.poll(), ...source.flags.ids, source.stalled]).toEqual([rows(2), null]);
+  });
+
   test("kept files are not read again when others arrive, or when they are touched or extended", async () => {
     const { folder, put, source } = watch({ "b.csv": "id\n1\n" }, kept);
     await source.poll();
@@ -129,7 +141,7 @@ describe("each record once", () => {
 
 describe("uploads that pause", () => {
   const seesWriters = skipWhen(existsSync("/proc/self/fd") ? null : "/proc");
-  const stop = (text: string) => ({ name: "ConfigError", message: expect.stringContaining(text) });
+  const flagged = (text: string) => [{ problem: expect.stringContaining(text) }];
 
   test.for(["MOVE", "DELETE", "NONE"])("%s waits for a writer", seesWriters, async (policy) => {
     const { folder, source } = watch({}, { "cleanup.policy": policy });
@@ -166,37 +178,40 @@ describe("uploads that pause", () => {
     expect(await new PolledSource(folderSource, { "input.path": folder }).poll()).toEqual(rows(1));
   });
 
-  test("a finished file that grows fails the task until it is moved back", async () => {
+  test("a finished file that grows is flagged, and is read again if it is moved back", async () => {
     const { folder, source } = watch({ "a.csv": "id\n1\n" });
     await source.poll();
     source.restart();
     appendFileSync(join(folder, "finished/a.csv"), "2\n");
-    await expect(source.poll()).rejects.toMatchObject(stop("has grown"));
+    await source.poll();
+    expect(source.raised).toMatchObject(flagged("has grown"));
     renameSync(join(folder, "finished/a.csv"), join(folder, "a.csv"));
     expect([await source.poll(), await source.poll()]).toEqual([rows(1, 2), []]);
   });
 
-  test("a deleted file that grows fails the task", async () => {
+  test("a deleted file that grows is flagged", async () => {
     const { folder, source } = watch({ "a.csv": "id\n1\n" }, { "cleanup.policy": "DELETE" });
     // Opened after the search for writers, like a writer that /proc does not show.
     let writer = 0;
     await source.poll(() => (writer ||= openSync(join(folder, "a.csv"), "a")));
     writeSync(writer, "2\n");
     closeSync(writer);
-    await expect(source.poll()).rejects.toMatchObject(stop("Upload it again"));
+    await source.poll();
+    expect(source.raised).toMatchObject(flagged("Upload it again"));
   });
 
   test.each([
     ["MOVE", "lacks the header"],
     ["DELETE", "lacks the header"],
     ["NONE", "has grown in line 2"],
-  ])("with %s, the rest of a row fails the task until the file is renamed", async (policy, problem) => {
+  ])("with %s, the rest of a row is flagged", async (policy, problem) => {
     const { folder, put, source } = watch({ "a.csv": "id\n25" }, { "cleanup.policy": policy });
     await source.poll();
     source.restart();
     appendFileSync(join(folder, "a.csv"), "00\n3\n");
-    await expect(source.poll()).rejects.toMatchObject(stop(problem));
-    rmSync(join(folder, "a.csv"));
+    await source.poll();
+    expect(source.raised).toMatchObject(flagged(problem));
+    rmSync(join(folder, "a.csv"), { force: true });
     put("b.csv", "id\n2500\n3\n");
     expect(await source.poll()).toEqual(rows(2500, 3));
   });
@@ -209,14 +224,15 @@ describe("uploads that pause", () => {
     ["a.csv", "id,v\n1,a\n", "2,b\n", { "csv.first.row.as.header": "auto" }],
     ["a.csv", "name,amount\nAnn,1\n", "Bea,2\nCy,3\n", { "file.charset": "UTF-16LE" }],
     ["a.txt", "id\tv\n1\ta\n", "2\tb\n3\tc\n", {}],
-  ])("%s with %j, then %j, fails the task until it is whole (%j)", async (name, start, rest, options) => {
+  ])("%s with %j, then %j, is flagged (%j)", async (name, start, rest, options) => {
     const { put, source } = watch({}, options);
     const upload = (text: string): Promise<unknown[]> => {
       put(name, Buffer.from(text, "file.charset" in options ? "utf16le" : "utf8"));
       return source.poll();
     };
     const [first] = await upload(start);
-    await expect(upload(rest)).rejects.toMatchObject(stop("lacks the header"));
+    await upload(rest);
+    expect(source.raised).toMatchObject(flagged("lacks the header"));
     expect(await upload(start + rest)).toContainEqual(first);
   });
 
@@ -227,9 +243,16 @@ describe("uploads that pause", () => {
       await source.poll();
       put("a.csv", content);
       await source.poll();
-      expect(left()).not.toContain("a.csv");
+      expect([left().includes("a.csv"), source.raised]).toEqual([false, []]);
     },
   );
+
+  test("a name that is reused with another header is read", async () => {
+    const { put, source } = watch({ "a.csv": "name\nAnn\n" });
+    await source.poll();
+    put("a.csv", "id\n1\n");
+    expect(await source.poll()).toEqual(rows(1));
+  });
 
   test("after a crash during cleanup, a new file with the same first rows is read in full", async () => {
     const { put, source } = watch({ "a.csv": "id\n1\n" });

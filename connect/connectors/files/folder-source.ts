@@ -24,14 +24,7 @@ import {
 import { type FolderOptions, folderOptions } from "./folder-options.ts";
 import { type FileProgress, type FolderOffset, FolderProgress, trackedFilesMax } from "./folder-progress.ts";
 import { problemIn, RecordBuilder, type Row, readRows, recordProblems, wasCutOff } from "./folder-records.ts";
-import {
-  checkHeader,
-  checkRemoved,
-  continuedUpload,
-  lastLineOf,
-  removeAndWatch,
-  stillWatched,
-} from "./folder-uploads.ts";
+import { checkHeader, continuedUpload, lastLineOf, removeAndWatch, stillWatched } from "./folder-uploads.ts";
 
 type Context = SourceContext<FolderOptions, FolderOffset>;
 type Batches = AsyncGenerator<SourceRecord<FolderOffset>[]>;
@@ -40,6 +33,13 @@ type Batches = AsyncGenerator<SourceRecord<FolderOffset>[]>;
 const storeWaitMs = 2_000;
 /** The defaults of `file.minimum.age.ms`. */
 const ageMs = { ended: 1_000, open: 10_000 };
+
+const heldPrefix = "held-file:";
+const heldFlagsMax = 20;
+/** An error about one of these is a stop that the user has asked for. */
+const stoppingOptions: readonly unknown[] = ["errors.stop.on.flag", "parser.timestamp.repeated.hour"];
+/** Why each task holds files back, by name and version, so that it does not parse them at every poll. */
+const heldFiles = new WeakMap<AbortSignal, Map<string, string>>();
 
 function dayOf(ms: number): string {
   const date = new Date(ms);
@@ -56,6 +56,9 @@ class Poll {
   readonly #problems: string[] = [];
   /** Uploads in progress, for the task's status. */
   readonly #uploads: string[] = [];
+  readonly #held = new Map<string, string>();
+  /** True if the task has refused to skip a bad record. */
+  #hasBadRecord = false;
   #writers: ReturnType<typeof findWriters> | null = null;
   /** An offset that was stored and has not been acted on. */
   #stored: FolderOffset | null = null;
@@ -70,8 +73,7 @@ class Poll {
   }
 
   async *read(): Batches {
-    const { options, signal, stalled, warn } = this.#context;
-    await checkRemoved(this.#progress.removed, signal);
+    const { options, signal, stalled, warn, flags } = this.#context;
     const { files, problems, isComplete } = await listFiles(this.#context);
     this.#problems.push(...problems);
     const hasShrunk = isComplete && this.#progress.keepOnly(files.map(({ name }) => name));
@@ -94,8 +96,12 @@ class Poll {
       if (!(error instanceof DataError)) throw error;
       failure = error;
     }
+    heldFiles.set(signal, this.#held);
+    for (const id of isComplete ? flags.ids : []) {
+      if (id.startsWith(heldPrefix) && !files.some(({ name }) => id === heldPrefix + name)) flags.clear(id);
+    }
     const watched = this.#progress.removed;
-    this.#progress.removed = await stillWatched(watched, signal);
+    this.#progress.removed = await stillWatched(watched, this.#context);
     // The offset that this poll started with may not have been stored yet.
     if (this.#leaving.size > 0 || this.#progress.removed.length < watched.length) yield this.#offset();
     for (let ms = 0; this.#leaving.size > 0 && ms < storeWaitMs && !signal.aborted; ms += 20) {
@@ -118,8 +124,10 @@ class Poll {
 
   /** "wait" keeps later files from overtaking this one. */
   async *#take(file: FoundFile): AsyncGenerator<SourceRecord<FolderOffset>[], "wait" | undefined> {
-    const { options, checkPath, warn } = this.#context;
+    const { options, checkPath, warn, signal, flags } = this.#context;
     const { name, path, version } = file;
+    const held = heldFiles.get(signal)?.get(name + version);
+    if (held !== undefined) return this.#hold(file, held);
     const known = this.#progress.get(name);
     if (known === null && this.#progress.size >= trackedFilesMax) {
       const problem = `the folder has ${trackedFilesMax} files that have been read; remove some to continue`;
@@ -141,12 +149,15 @@ class Poll {
         const isYoung = file.ageMs < (options["file.minimum.age.ms"] ?? ageMs.open);
         if (lastLine === "open" && isYoung && !this.#isPreview) return file.size > 0 ? "wait" : undefined;
         mark = file.identity + (lastLine === "open" ? "~" : "");
-        if (lastLine !== "unknown") await checkHeader(file, options, this.#progress.removed);
+        if (lastLine !== "unknown") await checkHeader(file, this.#context, this.#progress.removed);
         // After a crash, the offset can still list a file that has been removed.
         const isNew = !isKept && known?.mark && known.mark.replace("~", "") !== file.identity;
         yield* this.#records(file, isNew ? null : known);
       } catch (error) {
-        if (error instanceof ConfigError && mark !== null) throw error;
+        if (error instanceof ConfigError && mark !== null) {
+          if (options["halt.on.error"] || stoppingOptions.includes(error.option)) throw error;
+          return this.#hold(file, error.message);
+        }
         // A file that is still being written looks invalid.
         if ((isOpen && mark !== null) || !(await isUnchanged(file))) return;
         if (systemCode(error) !== null || mark === null) {
@@ -154,18 +165,28 @@ class Poll {
           return;
         }
         const problem = problemIn(path, error).replace(/\.$/, "");
-        if (options["halt.on.error"])
+        if (options["halt.on.error"] ?? this.#hasBadRecord)
           throw new DataError(`${problem}. Correct the file, or set halt.on.error=false to set it aside.`);
+        if (options["halt.on.error"] === null)
+          return this.#hold(file, `${problem}. Correct or remove the file.`);
         warn(`${problem}. The file belongs in ${failedFolder(options)}.`);
         state = "failed";
       }
       if (!(await isUnchanged(file))) return;
       const { records = 0, checksum } = this.#progress.get(name) ?? {};
       this.#progress.set(name, { state, version, records, checksum: checksum ?? 0, mark });
+      flags.clear(heldPrefix + name);
       yield this.#offset();
     }
     const leaves = !isOpen && (!isKept || this.#progress.get(name)?.state === "failed");
     if (leaves && !this.#isPreview) this.#leaving.add(file);
+  }
+
+  /** The file stays where it is, and continues after its last record once it changes. */
+  #hold({ name, version }: FoundFile, problem: string): undefined {
+    this.#held.set(name + version, problem);
+    this.#problems.push(problem);
+    if (this.#held.size <= heldFlagsMax) this.#context.flags.raise({ id: heldPrefix + name, problem });
   }
 
   /** Ends early if the file changes, because its last row may then be incomplete. */
@@ -193,7 +214,9 @@ class Poll {
             if (batch.length > 0) yield batch;
             if (error instanceof ConfigError) throw error;
             batch = [{ offset }];
+            this.#hasBadRecord = true;
             reject(problemIn(file.path, error));
+            this.#hasBadRecord = false;
           }
           last = row;
           if (batch.length < options["batch.size"]) continue;
@@ -220,7 +243,9 @@ class Poll {
         if (checksum === null || last.checksum === checksum) return true;
         if (mark !== `${file.identity}~` || !wasCutOff(last, checksum)) return false;
         const problem = `has grown in line ${last.input.line}, which has been read`;
-        throw continuedUpload(file.path, problem, "Rename the file to read it from its start");
+        throw new ConfigError(
+          continuedUpload(file.path, problem, "Rename the file to read it from its start"),
+        );
       }
     } catch (error) {
       if (systemCode(error) !== null || error instanceof ConfigError) throw error;
@@ -279,7 +304,7 @@ async function folderProblems(options: FolderOptions): Promise<Problems> {
   const isInput = async (path: string): Promise<boolean> => (await realpath(path).catch(() => null)) === real;
   if (options["cleanup.policy"].startsWith("MOVE") && (await isInput(finishedFolder(options))))
     return { "finished.path": "finished.path should differ from input.path; or set cleanup.policy=NONE." };
-  if (!options["halt.on.error"] && (await isInput(failedFolder(options))))
+  if (options["halt.on.error"] === false && (await isInput(failedFolder(options))))
     return { "error.path": "error.path should differ from input.path." };
   return {};
 }

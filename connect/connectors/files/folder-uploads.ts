@@ -3,7 +3,7 @@
 
 import { type FileHandle, open, stat } from "node:fs/promises";
 import { crc32 } from "node:zlib";
-import { ConfigError } from "../../errors.ts";
+import type { ConnectorContext } from "../../connector.ts";
 import { readAt } from "./file-access.ts";
 import { type FoundFile, identityOf } from "./folder-files.ts";
 import type { FolderOptions } from "./folder-options.ts";
@@ -33,30 +33,36 @@ async function columnsOf({ path }: FoundFile, options: FolderOptions): Promise<n
   return names?.filter((name) => name !== "").map((name) => crc32(name));
 }
 
-export function continuedUpload(path: string, problem: string, remedy: string): ConfigError {
-  return new ConfigError(
+export function continuedUpload(path: string, problem: string, remedy: string): string {
+  return (
     `${path} ${problem}: an upload may have paused, and the last record read before the pause may be cut ` +
-      `off. ${remedy}. To prevent this, upload under a temporary name, or raise file.minimum.age.ms.`,
+    `off. ${remedy}. To prevent this, upload under a temporary name, or raise file.minimum.age.ms.`
   );
 }
 
+/** One flag stands for all files, and the warnings name each of them. */
+function flagUpload({ warn, flags }: ConnectorContext, problem: string): void {
+  warn(problem);
+  flags.raise({ id: "cut-upload:folder", problem });
+}
+
 /**
- * Throws ConfigError if the file looks like the rest of an upload that was moved or deleted too early. A
- * writer that reopens the file for each part then creates a file without a header.
+ * Raises a flag if the file looks like the rest of an upload that was moved or deleted too early. A writer
+ * that reopens the file for each part then creates a file without a header.
  */
 export async function checkHeader(
   file: FoundFile,
-  options: FolderOptions,
+  context: ConnectorContext<FolderOptions>,
   removed: readonly RemovedFile[],
 ): Promise<void> {
   const last = removed.findLast(({ name, atMs }) => name === file.name && file.modifiedMs - atMs < watchedMs);
-  const columns = last?.columns.length ? await columnsOf(file, options) : undefined;
+  const columns = last?.columns.length ? await columnsOf(file, context.options) : undefined;
   if (last === undefined || columns === undefined) return;
   // Columns can change between files, and a cell of a row can equal a column name.
   const shared = last.columns.filter((column) => columns.includes(column)).length;
   if (columns[0] === last.columns[0] || shared * 2 > Math.min(columns.length, last.columns.length)) return;
-  const remedy = "Replace it with the whole file or, if it is a new file, rename it";
-  throw continuedUpload(file.path, "lacks the header of the last file with that name", remedy);
+  const remedy = "It is read as a new file. If it is not one, upload the whole file again";
+  flagUpload(context, continuedUpload(file.path, "lacks the header of the last file with that name", remedy));
 }
 
 /** The deleted files of each task, which stay open so that their size is known. */
@@ -99,25 +105,26 @@ async function release(handles: Map<string, FileHandle>, kept: readonly string[]
     if (!kept.includes(identity) && handles.delete(identity)) await handle.close();
 }
 
-/** Throws ConfigError if a file has grown. */
-export async function checkRemoved(removed: readonly RemovedFile[], signal: AbortSignal): Promise<void> {
-  const handles = deletedOf(signal);
-  for (const { name, size, identity, path } of removed) {
+/** Returns the files to keep watching. One that has grown is flagged instead. */
+export async function stillWatched(
+  removed: readonly RemovedFile[],
+  context: ConnectorContext,
+): Promise<RemovedFile[]> {
+  const handles = deletedOf(context.signal);
+  const watched: RemovedFile[] = [];
+  for (const file of removed) {
+    const { name, size, identity, path, atMs } = file;
     const handle = handles.get(identity);
     const pending = handle?.stat({ bigint: true }) ?? (path === null ? null : stat(path, { bigint: true }));
     const status = await pending?.catch(() => null);
-    if (!status || status.size <= size || identityOf(status) !== identity) continue;
-    const remedy = handle ? "Upload it again" : "When it is complete, move it back to read it from its start";
-    throw continuedUpload(handle ? name : path!, "has grown since it was read and removed", remedy);
+    if (status && status.size > size && identityOf(status) === identity) {
+      const remedy = handle
+        ? "Upload it again"
+        : "When it is complete, move it back to read it from its start";
+      flagUpload(context, continuedUpload(handle ? name : path!, "has grown since it was removed", remedy));
+    } else if (Date.now() - atMs < watchedMs) watched.push(file);
   }
-}
-
-export async function stillWatched(
-  removed: readonly RemovedFile[],
-  signal: AbortSignal,
-): Promise<RemovedFile[]> {
-  const watched = removed.filter(({ atMs }) => Date.now() - atMs < watchedMs);
   const kept = watched.map(({ identity }) => identity);
-  await release(deletedOf(signal), kept);
+  await release(handles, kept);
   return watched;
 }

@@ -36,6 +36,8 @@ export class LogFile {
 
   /** When a read last reached the end of the file. */
   caughtUpMs = 0;
+  /** True once an archive has turned out to be cut off or corrupt. Its content ends there. */
+  isDamaged = false;
 
   private constructor(path: string, inode: string, isCompressed: boolean, handle: FileHandle) {
     this.path = path;
@@ -97,6 +99,18 @@ export class LogFile {
     return context.length === Math.min(offset.position, contextBytes) && crc32(context) === offset.checksum;
   }
 
+  /** `ends` lists the ends of files, as POSITION:CHECKSUM:INODE. */
+  async isAmong(ends: string): Promise<boolean> {
+    for (const [, at, checksum, inode] of ends.matchAll(/(\d+):(\d+):([^,]*)/g)) {
+      const position = Number(at);
+      if (!(await this.contains({ position, checksum: Number(checksum) }))) continue;
+      // A longer file may be an old one with a late line, or a new one that only has the same header.
+      if (inode === this.inode && position > contextBytes) return true;
+      if ((await this.bytes(position, 1)).length === 0) return true;
+    }
+    return false;
+  }
+
   async startsLike({ position, head }: LogPosition): Promise<boolean> {
     return crc32(await this.bytes(0, Math.min(position, headBytes))) === head;
   }
@@ -137,10 +151,15 @@ export class LogFile {
     pipeline(Readable.from(this.#packed()), unpack, () => {});
     let position = 0;
     let last: Buffer = Buffer.alloc(0);
-    for await (const chunk of unpack as AsyncIterable<Buffer>) {
-      if (position + chunk.length > from) yield chunk.subarray(Math.max(0, from - position));
-      position += chunk.length;
-      last = Buffer.concat([last, chunk.subarray(-contextBytes)]).subarray(-contextBytes);
+    try {
+      for await (const chunk of unpack as AsyncIterable<Buffer>) {
+        if (position + chunk.length > from) yield chunk.subarray(Math.max(0, from - position));
+        position += chunk.length;
+        last = Buffer.concat([last, chunk.subarray(-contextBytes)]).subarray(-contextBytes);
+      }
+    } catch (error) {
+      if (position === 0 || systemCode(error) !== null) throw error;
+      this.isDamaged = true;
     }
     this.#tail = { from: position - last.length, bytes: last };
   }

@@ -1,7 +1,6 @@
 // Which rotated files of a log are newer than a given one, and in which order. Dates that start
 // with the year settle that. Numbers do not: logrotate gives the oldest file the highest number, but Log4j 2
 // the lowest. Files with other names have the order of their modification times.
-import { ConfigError } from "../../errors.ts";
 
 export interface RotatedFile {
   readonly path: string;
@@ -69,14 +68,15 @@ const fitsTimes = (oldestFirst: readonly RotatedFile[]): boolean =>
 
 /**
  * The files of the series of `own` that are newer, oldest first, and whether there is a gap in their numbers.
- * Null if neither names nor times give an order. Throws ConfigError if the numbers can count either way.
+ * Null if neither names nor times give an order. If the numbers can count either way, all files that
+ * may have changed are returned.
  */
 export function filesAfter(
   own: RotatedFile,
   listed: readonly RotatedFile[],
   { modifiedMs, older = Number.POSITIVE_INFINITY }: LogHistory,
-  numbering: (typeof numberings)[number],
-): { files: RotatedFile[]; hasGap: boolean } | null {
+  numbering: (typeof numberings)[number] | null,
+): { files: RotatedFile[]; hasGap: boolean; isInDoubt?: true } | null {
   const rising = listed
     .filter(({ series }) => series === own.series)
     .sort((one, other) => one.mark.localeCompare(other.mark, "en", { numeric: true }));
@@ -92,7 +92,7 @@ export function filesAfter(
     mayHaveChanged(file, Math.min(modifiedMs ?? 0, own.modifiedMs));
   let falls = numbering === "highest-is-oldest";
   let rises = numbering === "highest-is-newest";
-  if (numbering === "auto") {
+  if (!falls && !rises) {
     falls = lower.every(isChanged) && higher.filter(isChanged).length <= older;
     rises = higher.every(isChanged) && lower.filter(isChanged).length <= older;
   }
@@ -105,12 +105,8 @@ export function filesAfter(
     [falls, rises] = [!isSuspect && fitsTimes(rising.toReversed()), fitsTimes(rising)];
   }
   if (falls === rises) {
-    const other = higher[0] ?? lower.at(-1)!;
-    throw new ConfigError(
-      `It is not certain whether ${other.path} is older or newer than ${own.path}. ` +
-        "Set file.rotation.numbering to highest-is-oldest (logrotate) or highest-is-newest (Log4j 2).",
-      "file.rotation.numbering",
-    );
+    const files = listed.filter((file) => file.series === own.series && file !== own && isChanged(file));
+    return { files, hasGap: false, isInDoubt: true };
   }
   const files = rises ? higher : lower.reverse();
   const last = Number((files.at(-1) ?? own).mark);
