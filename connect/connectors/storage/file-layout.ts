@@ -2,14 +2,16 @@
 // row in the file of values, keys or headers.
 import type { Problems } from "../../connector.ts";
 import { jsonForm } from "../../data/json-form.ts";
+import type { Raise } from "../../data/raise.ts";
 import type { Data, Schema } from "../../data/schema.ts";
-import { ConfigError, DataError } from "../../errors.ts";
-import { flag, ignored, integer, type OptionsOf, oneOf, text } from "../../options.ts";
+import { ConfigError, DataError, orElse } from "../../errors.ts";
+import { flag, ignored, integer, type OptionsOf, oneOf, text, unset } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
 import type { FileFormat } from "./file-format.ts";
 import { findFormat, formatOptions } from "./file-formats.ts";
 import { FilePaths, type NamingRules, pathOptions } from "./file-paths.ts";
 import type { BufferedFile, Entry, RoundRules } from "./file-rounds.ts";
+import { projected } from "./projection.ts";
 
 const ownCache = ignored("Schemas are cached for as long as they are used.");
 
@@ -42,14 +44,15 @@ export const storageOptions = {
     "fail",
   ),
   "tombstone.encoded.partition": text("The folder for the keys of tombstones.", "tombstone"),
-  "behavior.on.existing.files": oneOf(
-    "If a file of that name has different content: fail or overwrite.",
-    ["fail", "overwrite"],
-    "fail",
+  "behavior.on.existing.files": unset(
+    oneOf("For a conflicting file, instead of holding its partition back.", ["fail", "overwrite"], "fail"),
   ),
-  "schema.compatibility": ignored(
-    "Records are never projected to another schema. A schema change starts a new Parquet or Avro file.",
-    "NONE",
+  "schema.compatibility": unset(
+    oneOf(
+      "How Parquet and Avro files handle schema changes.",
+      ["NONE", "BACKWARD", "FORWARD", "FULL"],
+      "NONE",
+    ),
   ),
   "retry.backoff.ms": ignored("The pause between retries grows up to 30 seconds."),
   "shutdown.timeout.ms": ignored("A task that stops cancels its uploads, and its successor repeats them."),
@@ -156,6 +159,7 @@ export class FileLayout {
       flushSize: options["flush.size"],
       rotateMs: options["rotate.interval.ms"],
       clockFolder,
+      mergesSchemas: options["schema.compatibility"] !== "NONE",
       isDue: (startedMs, nowMs) =>
         scheduleMs >= 0 &&
         (nowMs - startedMs >= scheduleMs ||
@@ -169,7 +173,7 @@ export class FileLayout {
   }
 
   /** Null for a record that is skipped. Throws DataError for a bad one. */
-  entryOf(record: SinkRecord, clockMs: number): Entry<Rows> | null {
+  entryOf(record: SinkRecord, clockMs: number, raise: Raise): Entry<Rows> | null {
     const isTombstone = record.value === null;
     const onTombstone = this.#options["behavior.on.null.values"];
     if (isTombstone && onTombstone === "ignore") return null;
@@ -184,14 +188,32 @@ export class FileLayout {
     });
     return {
       offset: record.origin.offset,
-      timeMs: isTombstone ? null : this.#paths.timeOf(record),
+      timeMs: isTombstone ? null : this.#paths.timeOf(record, raise),
       folder: isTombstone
         ? this.#options["tombstone.encoded.partition"]
-        : this.#paths.folderOf(record, clockMs),
+        : this.#paths.folderOf(record, clockMs, raise),
       layout: rows.length === 1 ? rows[0]!.layout : rows.map((row) => row?.layout ?? "none").join(),
       bytes: rows.reduce((sum, row) => sum + (row?.bytes ?? 0), 0),
       row: rows.map((row) => row?.content),
+      schema: isTombstone ? null : record.valueSchema,
+      projectedTo: (target) => {
+        const ahead = rows[0]?.layout ? this.#versionsAhead(record.valueSchema, target) : 0;
+        if (!(ahead < 0)) return ahead > 0 ? "supersedes" : null;
+        const value = (): unknown => projected(record.value, record.valueSchema!, target);
+        // A record that does not fit the other schema is not bad, because it can have a file of its own.
+        return orElse(
+          () => this.entryOf({ ...record, value: value(), valueSchema: target }, clockMs, raise),
+          null,
+        );
+      },
     };
+  }
+
+  /** Positive if `schema` is the preferred one of the two, negative if `other` is, and else 0 or NaN. */
+  #versionsAhead(schema: Schema | null, other: Schema): number {
+    const mode = this.#options["schema.compatibility"];
+    if ((mode ?? "NONE") === "NONE" || schema?.name !== other.name) return 0;
+    return (Number(schema?.version) - Number(other.version)) * (mode === "FORWARD" ? -1 : 1);
   }
 
   /** The files of values, keys and headers for these records. */
@@ -217,7 +239,7 @@ export class FileLayout {
     await this.load();
     return records.map((record) => {
       try {
-        const entry = this.entryOf(record, Date.now());
+        const entry = this.entryOf(record, Date.now(), () => {});
         if (entry === null) return "skipped: the record is a tombstone";
         const { topic, partition, offset } = record.origin;
         const file = { ...entry, firstOffset: offset, lastOffset: offset, rows: [entry.row] };

@@ -1,17 +1,18 @@
 // test: the folders of records, by their fields and their times.
 import { describe, expect, it } from "vitest";
 import { debezium } from "../../data/logical-types.ts";
+import { stop } from "../../data/raise.ts";
 import { Decimal, dateSchema, type Schema } from "../../data/schema.ts";
 import { DataError } from "../../errors.ts";
 import { configTexts, requireOptions } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
 import { FilePaths, pathOptions } from "./file-paths.ts";
 
-function folderOf(config: Record<string, unknown>, record: Partial<SinkRecord>): string {
+function folderOf(config: Record<string, unknown>, record: Partial<SinkRecord>, raise = stop): string {
   const rules = { hasLastOffset: false, escape: String, problemOf: () => null };
   const paths = new FilePaths(requireOptions(pathOptions, configTexts(config)), rules);
   const origin = { topic: "t", partition: 0, offset: 0 };
-  return paths.folderOf({ origin, valueSchema: null, ...record } as SinkRecord, 0);
+  return paths.folderOf({ origin, valueSchema: null, ...record } as SinkRecord, 0, raise);
 }
 
 const withField = (value: unknown, schema: Schema | null): Partial<SinkRecord> => ({
@@ -100,11 +101,13 @@ describe("the time in a field", () => {
   });
 
   it.each([20470, 20260117, "20260117", 202601170830, "20260117083000"])(
-    "stops for the digits %j",
+    "is flagged for the digits %j",
     (value) => {
       const record = withField(value, null);
-      expect(() => folderOf(config, record)).toThrow(expect.objectContaining({ option: "timestamp.unit" }));
-      expect(folderOf({ ...config, "timestamp.unit": "milliseconds" }, record)).toMatch(/^year=/);
+      const ids: string[] = [];
+      const folder = folderOf(config, record, ({ id }) => void ids.push(id));
+      expect(ids).toEqual(["time-format:timestamp.field"]);
+      expect(folderOf({ ...config, "timestamp.unit": "milliseconds" }, record)).toBe(folder);
     },
   );
 

@@ -2,6 +2,7 @@
 import { quoted } from "../../../base/quoted.ts";
 import { dayMs, floorDivide, tryParseTimestamp } from "../../data/calendar.ts";
 import { decimalOf, temporalNanos, temporalText, temporalType } from "../../data/logical-types.ts";
+import type { Raise } from "../../data/raise.ts";
 import { type Data, getField, isObject, kindOf } from "../../data/schema.ts";
 import { type UnixUnit, unitNanos, unixUnit } from "../../data/unix-unit.ts";
 import { ConfigError, DataError } from "../../errors.ts";
@@ -101,17 +102,16 @@ const namedDate = /^(?:[a-z]+,? )?(?:(\d\d?) [a-z]+|[a-z]+ (\d\d?),?) \d{4} /i;
 const digitDate = /^(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])(([01]\d|2[0-3])([0-5]\d){1,2})?$/;
 
 /** NaN if the value is not a time. A date, or a text without an offset, is a local time of `zone`. */
-function instantOf({ schema, value }: Data, zone: ZoneOffsets, unit: UnixUnit | null): number {
+function instantOf({ schema, value }: Data, zone: ZoneOffsets, unit: UnixUnit | null, raise: Raise): number {
   const fromCount = (count: number): number => {
     // A small number may count days.
     if (unit === null && (digitDate.test(String(count)) || (count !== 0 && Math.abs(count) < 1e8))) {
-      throw new ConfigError(
-        `${count} in timestamp.field may be a date. If it is, convert it with the TimestampConverter ` +
-          "transform, after a Cast to string for yyyyMMdd. If it is a Unix time, set timestamp.unit.",
-        "timestamp.unit",
-      );
+      const problem =
+        `${count} in timestamp.field counts as milliseconds, but may be a date. If it is, convert it ` +
+        "with TimestampConverter, after a Cast to string for yyyyMMdd. If not, set timestamp.unit.";
+      raise({ id: "time-format:timestamp.field", problem });
     }
-    const nanos = Number(unitNanos(count, unit, "timestamp.unit"));
+    const nanos = Number(unitNanos(count, unit, "timestamp.unit", raise));
     return Math.floor(nanos > 1e6 ? count * 1e3 : count / (1e6 / nanos));
   };
   const fromLocal = (ms: number): number => (ms >= earliestMs && ms <= latestMs ? zone.instantOf(ms) : ms);
@@ -187,11 +187,11 @@ export class FilePaths {
   }
 
   /** The timestamp that `rotate.interval.ms` is measured against. Throws DataError. */
-  timeOf(record: SinkRecord): number | null {
+  timeOf(record: SinkRecord, raise: Raise): number | null {
     const { "timestamp.extractor": extractor, "timestamp.field": path } = this.#options;
     if (this.#timeFolder === null || extractor !== "RecordField") return record.timestamp;
     const field = fieldOf(record, path);
-    const timeMs = instantOf(field, this.zone, this.#options["timestamp.unit"]);
+    const timeMs = instantOf(field, this.zone, this.#options["timestamp.unit"], raise);
     if (timeMs >= earliestMs && timeMs <= latestMs) return timeMs;
     const shown = typeof field.value === "object" ? kindOf(field.value) : quoted(String(field.value));
     throw new DataError(
@@ -201,11 +201,11 @@ export class FilePaths {
   }
 
   /** The record's folder within that of its topic. Throws DataError. */
-  folderOf(record: SinkRecord, clockMs: number): string {
+  folderOf(record: SinkRecord, clockMs: number, raise: Raise): string {
     if (this.clockFolder !== null) return this.clockFolder(clockMs);
     if (this.#usesFields) return this.#fieldFolder(record);
     if (this.#timeFolder === null) return `partition=${record.origin.partition}`;
-    const timeMs = this.timeOf(record);
+    const timeMs = this.timeOf(record, raise);
     const isField = this.#options["timestamp.extractor"] === "RecordField";
     if (timeMs !== null && (isField || (timeMs >= 0 && timeMs <= latestMs))) return this.#timeFolder(timeMs);
     throw new DataError(`The record's timestamp, which names its folder, is ${timeMs ?? "missing"}.`);

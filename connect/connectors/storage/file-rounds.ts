@@ -4,6 +4,7 @@
 // depend on the clock or on memory, so it is committed as a note, beside the offset of the round's first
 // record, before any file of the round is written. The task that resumes after a crash cuts at the noted
 // offset, and so writes the same records to the same names.
+import type { Schema } from "../../data/schema.ts";
 
 export interface RoundRules {
   /** The number of records that ends a round. */
@@ -17,6 +18,8 @@ export interface RoundRules {
    * time.
    */
   readonly clockFolder: ((timeMs: number) => string) | null;
+  /** Whether a record can join the file of its schema, although records of another schema came between. */
+  readonly mergesSchemas: boolean;
 }
 
 /** A record in the form in which it waits for its file. */
@@ -28,6 +31,9 @@ export interface Entry<Row> {
   readonly layout: string;
   readonly bytes: number;
   readonly row: Row;
+  readonly schema: Schema | null;
+  /** Null if the record keeps its schema, and "supersedes" if later records are to get that schema too. */
+  readonly projectedTo: (schema: Schema) => Entry<Row> | "supersedes" | null;
 }
 
 export interface BufferedFile<Row> {
@@ -43,6 +49,8 @@ interface Cut {
   readonly offset: number;
   /** The wall-clock time that names the round's folder. */
   readonly clockMs: number | null;
+  /** Whether a record was projected, or joined an earlier file. Without this mark, a replay does neither. */
+  readonly isMerged: boolean;
 }
 
 export interface Round<Row> {
@@ -58,7 +66,10 @@ export interface Round<Row> {
 
 interface OpenRound<Row> {
   readonly files: BufferedFile<Row>[];
-  readonly lastFileOf: Map<string, BufferedFile<Row>>;
+  readonly filesOf: Map<string, BufferedFile<Row>[]>;
+  /** The schema to which records are projected. */
+  schema: Schema | null;
+  isMerged: boolean;
   readonly firstOffset: number;
   firstTimeMs: number | null;
   readonly startedMs: number;
@@ -69,19 +80,19 @@ interface OpenRound<Row> {
 /** Keeps a note well within Kafka's default offset.metadata.max.bytes of 4096. */
 const cutsPerNote = 50;
 
-/** `cuts=200,300@1768638600000 from=100`, or `cuts=` between rounds. The short form is `cut=200`. */
-const notePattern = /^cuts?=([\d@,]*)(?: from=(\d+))?$/;
+/** `cuts=200m,300@1768638600000 from=100`, or `cuts=` between rounds. The short form is `cut=200`. */
+const notePattern = /^cuts?=([\d@,m]*)(?: from=(\d+))?$/;
 
 export const idleNote = "cuts=";
 
-const cutText = ({ offset, clockMs }: Cut): string =>
-  clockMs === null ? `${offset}` : `${offset}@${clockMs}`;
+const cutText = ({ offset, clockMs, isMerged }: Cut): string =>
+  `${offset}${clockMs === null ? "" : `@${clockMs}`}${isMerged ? "m" : ""}`;
 
 function readNote(note: string): { readonly cuts: Cut[]; readonly from: number } {
   const [, list = "", from = 0] = notePattern.exec(note) ?? [];
   const cuts = (list === "" ? [] : list.split(",")).map((text) => {
-    const [offset, clockMs] = text.split("@");
-    return { offset: Number(offset), clockMs: clockMs === undefined ? null : Number(clockMs) };
+    const [offset, clockMs = null] = text.split("@").map((part) => Number.parseInt(part, 10));
+    return { offset: offset!, clockMs, isMerged: text.endsWith("m") };
   });
   return { cuts, from: Number(from) };
 }
@@ -167,11 +178,13 @@ export class FileRounds<Row> {
   }
 
   add(entry: Entry<Row>, nowMs: number): void {
-    const { offset, folder, layout } = entry;
+    const { offset } = entry;
     if (this.#startsRound(entry, nowMs)) this.end();
     this.#open ??= {
       files: [],
-      lastFileOf: new Map(),
+      filesOf: new Map(),
+      schema: null,
+      isMerged: false,
       firstOffset: offset,
       firstTimeMs: entry.timeMs,
       startedMs: nowMs,
@@ -179,19 +192,30 @@ export class FileRounds<Row> {
       bytes: 0,
     };
     const open = this.#open;
-    let file = open.lastFileOf.get(folder);
-    if (file?.layout !== layout) {
-      file = { folder, layout, firstOffset: offset, lastOffset: offset, rows: [] };
-      open.files.push(file);
-      open.lastFileOf.set(folder, file);
-    }
-    file.rows.push(entry.row);
-    file.lastOffset = offset;
+    this.#place(entry, open);
     open.firstTimeMs ??= entry.timeMs;
     open.count++;
     open.bytes += entry.bytes;
     this.skip(offset);
     if (open.count >= this.#rules.flushSize) this.end();
+  }
+
+  #place(entry: Entry<Row>, open: OpenRound<Row>): void {
+    const merges = this.#replayed[0]?.isMerged ?? this.#rules.mergesSchemas;
+    const projected = merges && open.schema !== null ? entry.projectedTo(open.schema) : "supersedes";
+    if (projected === "supersedes") open.schema = entry.schema;
+    const { offset, folder, layout, row } = projected === "supersedes" ? entry : (projected ?? entry);
+    const files = open.filesOf.get(folder) ?? [];
+    let file = merges ? files.findLast((it) => it.layout === layout) : files.at(-1);
+    open.isMerged ||= row !== entry.row || (file !== undefined && file !== files.at(-1));
+    if (file?.layout !== layout) {
+      file = { folder, layout, firstOffset: offset, lastOffset: offset, rows: [] };
+      open.files.push(file);
+      open.filesOf.set(folder, files);
+      files.push(file);
+    }
+    file.rows.push(row);
+    file.lastOffset = offset;
   }
 
   #startsRound({ timeMs }: Entry<Row>, nowMs: number): boolean {
@@ -210,7 +234,7 @@ export class FileRounds<Row> {
   end(): void {
     if (this.#open === null || this.#replayed.length > 0) return;
     const clockMs = this.#rules.clockFolder === null ? null : this.#open.startedMs;
-    this.#close({ offset: this.#nextOffset!, clockMs }, false);
+    this.#close({ offset: this.#nextOffset!, clockMs, isMerged: this.#open.isMerged }, false);
   }
 
   #reach(offset: number): void {

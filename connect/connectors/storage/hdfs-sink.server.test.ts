@@ -58,7 +58,7 @@ describe("hdfs-sink", { ...skipWhen(missingHdfs), timeout: 120_000 }, () => {
   it("stops instead of repeating records in a longer file", async () => {
     const folder = await server.createFolder();
     await write(folder, [1]);
-    await expect(write(folder, [1, 2])).rejects.toThrow(`${first} already exists with offsets`);
+    expect((await write(folder, [1, 2])).warnings.join()).toContain(`${first} already exists with offsets`);
   });
 
   it("writes a large compressed file", async () => {
@@ -94,16 +94,18 @@ describe("hdfs-sink", { ...skipWhen(missingHdfs), timeout: 120_000 }, () => {
     );
     // Looking up and reading escape the names in the same way.
     await write(folder, values, options);
-    await expect(write(folder, [{ name: "a b+c;d&e" }, { name: "12:30", more: 1 }], options)).rejects.toThrow(
-      "already exists",
-    );
+    expect(
+      (await write(folder, [{ name: "a b+c;d&e" }, { name: "12:30", more: 1 }], options)).warnings.join(),
+    ).toContain("already exists");
   });
 
   it("accepts an identical file, and replaces another only on request", async () => {
     const folder = await server.createFolder();
     await write(folder, [1]);
     await write(folder, [1]);
-    await expect(write(folder, [2])).rejects.toThrow(`${first} already exists with different content`);
+    expect((await write(folder, [2])).warnings.join()).toContain(
+      `${first} already exists with different content`,
+    );
     expect(Object.values(await textsIn(folder))).toEqual(["1\n"]);
     await write(folder, [2], { "behavior.on.existing.files": "overwrite" });
     expect(Object.values(await textsIn(folder))).toEqual(["2\n"]);

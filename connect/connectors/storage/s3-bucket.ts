@@ -91,7 +91,7 @@ export class S3Bucket {
   }
 
   /** The caller destroys the stream. */
-  async open(Key: string, etag: string): Promise<Readable | "deleted" | "replaced"> {
+  async open(Key: string, etag: string): Promise<Readable | "deleted" | "archived" | "replaced"> {
     const { sdk, client, request, objectOf } = this.#s3;
     const condition = etag === "" ? {} : { IfMatch: etag };
     const input = { ...objectOf(Key), ...condition };
@@ -99,6 +99,7 @@ export class S3Bucket {
       return (await client.send(new sdk.GetObjectCommand(input), request)).Body as Readable;
     } catch (error) {
       if ((error as Error).name === "NoSuchKey") return "deleted";
+      if ((error as Error).name === "InvalidObjectState") return "archived";
       if (statusOf(error) !== 412 || etag === "") throw s3Error(`read ${this.root}${Key}`, error);
     }
     // Some stores fail the condition for a missing object too.

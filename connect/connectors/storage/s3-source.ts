@@ -86,7 +86,7 @@ interface Selection {
   readonly isJson: boolean;
   readonly isAvro: boolean;
   readonly isWanted: (key: string) => boolean;
-  /** Null if the object is not read. */
+  /** Null if the object's folder cannot name a topic. */
   readonly topicOf: (key: string) => string | null;
 }
 
@@ -120,13 +120,8 @@ function selectionOf(given: Options): Selection {
   const folder = given["topics.dir"];
   // For topics that are named after folders, "topics" must not match "topics-old/".
   const prefix = routed !== null || folder === "" || folder.endsWith("/") ? folder : `${folder}/`;
-  const ofFolder = (key: string): string => {
-    const topic = /^\/*([\w.-]+)\//.exec(key.slice(prefix.length))?.[1];
-    if (topic !== undefined) return topic;
-    throw new Error(
-      `${quoted(key)} is not in a folder that can name a topic. Set topic or topic.regex.list.`,
-    );
-  };
+  const ofFolder = (key: string): string | null =>
+    /^\/*([\w.-]+)\//.exec(key.slice(prefix.length))?.[1] ?? null;
   const isStaged = (key: string): boolean => {
     const name = stagingFolder.exec(key.slice(prefix.length))?.[1];
     return name !== undefined && !given["topic.regex.list"].some((route) => route.includes(name));
@@ -138,7 +133,7 @@ function selectionOf(given: Options): Selection {
     isJson: format.toLowerCase() === "json",
     isAvro: format.toLowerCase() === "avro",
     isWanted,
-    topicOf: (key) => (isWanted(key) ? (routed ?? ofFolder)(key) : null),
+    topicOf: routed ?? ofFolder,
   };
 }
 
@@ -153,34 +148,54 @@ function lineValue({ text: line, isValid }: Line, isJson: boolean): unknown {
   }
 }
 
+/** One flag stands for all objects with the same kind of problem, and the warnings name each of them. */
+function flagUnread({ warn, flags }: Context, kind: string, problem: string): void {
+  warn(problem);
+  flags.raise({ id: `unread-objects:${kind}`, problem });
+}
+
 /** Yields the rest of the object in `offset.reading`, and returns the offset after it. */
 async function* readObject(
   context: Context,
   bucket: S3Bucket,
-  { topicOf, isJson, isAvro }: Selection,
+  { isWanted, topicOf, isJson, isAvro }: Selection,
   { reading, ...finished }: ObjectOffset,
 ): AsyncGenerator<Records, ObjectOffset> {
   if (reading === undefined) return finished;
   const { key, etag } = reading;
   const name = JSON.stringify(bucket.root + key);
   const topic = topicOf(key);
-  const body = topic === null ? "excluded" : await bucket.open(key, etag);
-  if (body === "deleted" && reading.lines > 0) {
-    throw new ConfigError(
-      `${name} was deleted after ${reading.lines} lines were read. Restore it, or upload an empty object ` +
-        "in its place to skip the rest. Then restart the task.",
-    );
-  }
+  const body = isWanted(key) && topic !== null ? await bucket.open(key, etag) : "excluded";
   if (typeof body === "string" || topic === null) {
-    if (topic !== null) context.warn(`${name} was ${body} before it was read to the end.`);
+    if (body === "archived" || (body === "deleted" && reading.lines > 0))
+      flagUnread(
+        context,
+        body,
+        `${name} was ${body} after ${reading.lines} lines were read. Upload it again.`,
+      );
+    else if (body !== "excluded") context.warn(`${name} was ${body} before it was read to the end.`);
+    else if (isWanted(key))
+      flagUnread(
+        context,
+        "topic",
+        `${name} is not in a folder that can name a topic. Move it, or set topic.`,
+      );
     yield [{ offset: finished }];
     return finished;
   }
   async function* batches(stream: Readable): AsyncGenerator<readonly (Line | Data)[]> {
+    // A failed download is retried, whereas invalid content would fail again.
+    let failure: Error | null = null;
+    const chunks = stream[Symbol.asyncIterator]();
+    const next = () =>
+      chunks.next().catch((error) => Promise.reject((failure = s3Error(`read ${name}`, error))));
+    const bytes = { [Symbol.asyncIterator]: () => ({ next }) };
     try {
-      yield* isAvro ? avroRecords(stream) : objectLines(stream, context.options["file.encoding"]);
+      yield* isAvro ? avroRecords(bytes) : objectLines(bytes, context.options["file.encoding"]);
     } catch (error) {
-      throw s3Error(`read ${name}`, error);
+      if (failure !== null) throw failure;
+      const problem = `${name} is skipped after ${lines} lines: ${(error as Error).message}`;
+      flagUnread(context, "invalid", `${problem}. It is read from its start if you upload it again.`);
     } finally {
       stream.destroy();
     }
@@ -220,7 +235,7 @@ async function withSweep(
   const { uploads, timeMs } = await bucket.uploads(prefix);
   const horizonMs = timeMs - context.options["upload.duration.max.ms"];
   const slow = (uploads ?? []).filter(({ startedMs }) => startedMs < horizonMs);
-  const risk = "A multipart upload that takes longer than upload.duration.max.ms stops the task.";
+  const risk = "A multipart upload that takes longer than upload.duration.max.ms is missed.";
   if (uploads === null) context.warn(`${risk} Grant s3:ListBucketMultipartUploads.`);
   if (slow.length > uploadsMax)
     context.warn(`${risk} Abort the abandoned uploads: there are over ${uploadsMax}.`);
@@ -240,15 +255,16 @@ async function startingOffset(
 }
 
 /**
- * Restarts the count of objects if the settings that select them have changed. Throws if the new selection
- * has old objects that would be skipped.
+ * Restarts the count of objects if the settings that select them have changed. Flags a new selection
+ * that has old objects that would be skipped.
  */
 async function withSelection(
-  { options: given }: Context,
+  context: Context,
   bucket: S3Bucket,
   { prefix, isWanted }: Selection,
   offset: ObjectOffset,
 ): Promise<ObjectOffset> {
+  const given = context.options;
   const selected = { routes: given["topic.regex.list"], since: given["file.discovery.starting.timestamp"] };
   if (isDeepStrictEqual(offset.selected, selected)) return offset;
   const { count: _count, sweep, ...rest } = offset;
@@ -257,12 +273,9 @@ async function withSelection(
   const routed = oldRoutes.length > 0 ? routesOf({ ...given, "topic.regex.list": [...oldRoutes] }) : null;
   for await (const { key, modifiedMs } of routed === null ? [] : bucket.objects(prefix, undefined)) {
     if (modifiedMs < selected.since || modifiedMs >= passedMs || !isWanted(key) || routed?.(key)) continue;
-    throw new ConfigError(
-      `The changed topic.regex.list selects objects, such as ${quoted(key)}, whose time the connector has ` +
-        "passed. To read them, undo the change and create another connector for them. To skip them, set " +
-        `file.discovery.starting.timestamp=${passedMs}.`,
-      "topic.regex.list",
-    );
+    const problem = `The changed topic.regex.list selects old objects, such as ${quoted(key)}`;
+    flagUnread(context, "routes", `${problem}, which are skipped. Create another connector for them.`);
+    break;
   }
   if (sweep === undefined) return { ...rest, selected };
   const { counts: _counts, ...uncounted } = sweep;
@@ -295,21 +308,18 @@ async function* finishSweep(
       object.modifiedMs >= context.options["file.discovery.starting.timestamp"];
     const visited = visit(offset, object, isCounted);
     if (!visited.isUnread) offset = visited.offset;
-    else if (selection.topicOf(object.key) !== null) {
+    else if (selection.isWanted(object.key)) {
       const reading = { key: object.key, etag: object.etag, lines: 0 };
       offset = yield* readObject(context, bucket, selection, { ...visited.offset, reading });
       hasRead = true;
     }
   }
   if (missedCount(offset) > 0) {
-    // The finished sweep is stored, so that a restart stops here too.
-    yield [{ offset }];
-    throw new ConfigError(
+    const problem =
       `${missedCount(offset)} objects have appeared with a time before ${offset.before}, up to which all ` +
-        "count as read. Raise upload.duration.max.ms. Then stop the connector, and set its offset to " +
-        '{"before": MILLISECONDS} to read the objects from that time on.',
-      "upload.duration.max.ms",
-    );
+      "count as read. Raise upload.duration.max.ms. Then upload them again, or stop the connector and set " +
+      'its offset to {"before": MILLISECONDS} to read all objects from that time on.';
+    flagUnread(context, "late", problem);
   }
   offset = endSweep(offset);
   // An idle connector keeps its watermark instead of storing an offset at every poll.

@@ -76,16 +76,16 @@ describe("s3-sink", suite, () => {
     const bucket = await openBucket();
     expect((await bucket.write([{ id: 1 }, { id: 2 }])).warnings).toEqual([]);
     await bucket.write([{ id: 1 }, { id: 2 }]);
-    await expect(bucket.write([{ id: 3 }, { id: 4 }])).rejects.toThrow(`${first} already exists`);
+    expect((await bucket.write([{ id: 3 }, { id: 4 }])).warnings.join()).toContain(`${first} already exists`);
     expect(await bucket.text(first)).toBe('{"id":1}\n{"id":2}\n');
     await bucket.write([{ id: 3 }], { "behavior.on.existing.files": "overwrite" });
     expect(await bucket.text(first)).toBe('{"id":3}\n');
   });
 
-  it("stops instead of repeating the records of a later file", async () => {
+  it("holds back instead of repeating the records of a later file", async () => {
     const bucket = await openBucket();
     await bucket.put("topics/t/partition=0/t+0+0000000001.json", "2\n");
-    await expect(bucket.write([1, 2])).rejects.toThrow("0001.json already exists with offsets");
+    expect((await bucket.write([1, 2])).warnings.join()).toContain("0001.json already exists with offsets");
   });
 
   it.for([
@@ -95,7 +95,7 @@ describe("s3-sink", suite, () => {
     [{ "topics.dir": "topics/t" }, false],
     [{ "s3.bucket.name": "other" }, false],
     [{ transforms: "rename" }, false],
-  ] as const)("stops if an s3-source with %j feeds its topic: %s", async ([more, isLoop]) => {
+  ] as const)("holds a topic back if an s3-source with %j feeds it: %s", async ([more, isLoop]) => {
     const config = server.configFor("writer", await server.createBucket());
     const feed = s3Source.definition.feed!(
       requireOptions(s3Source.options, configTexts({ ...config, ...more })),
@@ -104,17 +104,17 @@ describe("s3-sink", suite, () => {
     const { open } = s3Sink.definition;
     const feeds = async () => (feed === null ? [] : [feed]);
     const fed: Sink = { ...s3Sink, definition: { open: (context) => open!({ ...context, feeds }) } };
-    const writing = tryOut(fed, {
+    const { warnings } = await tryOut(fed, {
       options: { ...config, "flush.size": 1 },
       records: [{ topic: "t", value: 1 }],
     });
-    await (isLoop ? expect(writing).rejects.toThrow("repeat without end") : writing);
+    expect(warnings).toEqual(isLoop ? [expect.stringContaining("repeat without end")] : []);
   });
 
   it("lets only one of two sinks have a name that both want at once", async () => {
     const bucket = await openBucket();
-    const results = await Promise.allSettled([bucket.write([0]), bucket.write([1])]);
-    const winners = results.flatMap(({ status }, at) => (status === "fulfilled" ? [`${at}\n`] : []));
+    const results = await Promise.all([bucket.write([0]), bucket.write([1])]);
+    const winners = results.flatMap(({ warnings }, at) => (warnings.length === 0 ? [`${at}\n`] : []));
     expect(winners).toEqual([await bucket.text(first)]);
   });
 
@@ -219,15 +219,16 @@ describe("s3-source", suite, () => {
     expect((await bucket.poll()).values).toEqual([6, 7]);
   });
 
-  it("stops for an object that vanished halfway, until an empty one takes its place", async () => {
+  it("flags an object that vanished halfway, and one without a topic", async () => {
     const bucket = await openBucket();
     await bucket.put("topics/t/a", "1\n2");
     await bucket.put("topics/t/b", "3");
     await bucket.poll({}, 1);
     await bucket.remove("topics/t/a");
-    await expect(bucket.poll()).rejects.toMatchObject({ name: "ConfigError" });
-    await bucket.put("topics/t/a", Buffer.alloc(0));
-    const warnings = [expect.stringContaining("before it was read to the end")];
+    await bucket.put("topics/stray", "4");
+    const warnings = ["deleted after 1 lines", "not in a folder"].map((text) =>
+      expect.stringContaining(text),
+    );
     expect(await bucket.poll()).toMatchObject({ values: [3], warnings });
   });
 
@@ -272,7 +273,7 @@ describe("s3-source", suite, () => {
     expect(await settle(bucket)).toEqual([]);
   });
 
-  it("rejects single lines, and fails for an object that it cannot read", async () => {
+  it("rejects single lines, and flags an object that is invalid", async () => {
     const bucket = await openBucket();
     await bucket.put("topics/t/a", Buffer.from('1\n{"a":\n"\xe4"\n2', "latin1"));
     expect(await bucket.poll()).toMatchObject({
@@ -283,10 +284,10 @@ describe("s3-source", suite, () => {
       ],
     });
     await bucket.put("topics/t/b.gz", gzipSync("1\n2\n").subarray(0, 15));
-    await expect(bucket.poll()).rejects.toMatchObject({
-      name: "Error",
-      message: expect.stringContaining("t/b.gz"),
-    });
+    await bucket.put("topics/t/c", "3");
+    expect(await bucket.poll()).toMatchObject({ values: [3], warnings: [expect.stringContaining("t/b.gz")] });
+    await bucket.put("topics/t/b.gz", gzipSync("1\n2\n"));
+    expect(await bucket.poll()).toMatchObject({ values: [1, 2], warnings: [] });
   });
 
   it("skips s3-sink's files of keys, but no other object with a similar name", async () => {
@@ -310,7 +311,7 @@ describe("s3-source", suite, () => {
     expect(records).toMatchObject([{ topic: "logs", value: "Köln" }]);
   });
 
-  it("stops for a new route that selects old objects, until it is undone or they are skipped", async () => {
+  it("flags a new route that selects old objects, unless they are to be skipped", async () => {
     const bucket = await openBucket();
     await bucket.put("topics/a/1", "1");
     await bucket.put("topics/b/1", "2");
@@ -321,11 +322,11 @@ describe("s3-source", suite, () => {
     await expect.poll(() => Date.now(), { timeout: 10_000 }).toBeGreaterThan(sinceMs + 1_000);
     const { values, offset } = await bucket.poll(one);
     expect(values).toEqual([1, 3]);
-    await expect(bucket.poll(two)).rejects.toThrow(`file.discovery.starting.timestamp=${offset!.before}`);
-    expect((await bucket.poll(one)).values).toEqual([]);
+    expect(await bucket.poll(two)).toMatchObject({ values: [], warnings: [expect.stringContaining("b/1")] });
+    bucket.resumeAt(offset!);
     await bucket.put("topics/b/2", "4");
     const skipping = { ...two, "file.discovery.starting.timestamp": offset!.before };
-    expect((await bucket.poll(skipping)).values).toEqual([4]);
+    expect(await bucket.poll(skipping)).toMatchObject({ values: [4], warnings: [] });
     expect((await bucket.poll(two)).values).toEqual([]);
   });
 

@@ -1,10 +1,15 @@
 // test: the storage writer puts each record into exactly one file, whatever fails and whenever.
+import { Readable } from "node:stream";
 import fc from "fast-check";
+import { parquetReadObjects } from "hyparquet";
 import { afterEach, describe, expect, it } from "vitest";
+import { struct } from "../../../test/connect/struct.ts";
 import type { SinkContext } from "../../connector.ts";
 import { RetriableError } from "../../errors.ts";
+import { unstoredFlags } from "../../flags.ts";
 import { configTexts, requireOptions } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
+import { avroRecords } from "./avro-files.ts";
 import { FileLayout, type StorageOptions, storageOptions } from "./file-layout.ts";
 import { type FileStore, StorageWriter } from "./storage-writer.ts";
 
@@ -28,6 +33,8 @@ class World {
   readonly committed = [0, 1].map(() => ({ offset: 0, note: "" }));
   readonly rejected: number[] = [];
   readonly warnings: string[] = [];
+  readonly problems: string[] = [];
+  readonly flags = unstoredFlags((problem) => void this.problems.push(problem));
   nowMs = Date.UTC(2026, 0, 17, 8);
   /** The number of uploads that succeed before one fails. */
   uploadsLeft = Number.POSITIVE_INFINITY;
@@ -46,6 +53,7 @@ class World {
     const context: Partial<SinkContext<StorageOptions>> = {
       options,
       connector: "lake",
+      flags: this.flags,
       warn: (message) => void this.warnings.push(message),
       reject: async ({ offset }) => void this.rejected.push(offset),
       noteOf: (_topic, partition) => this.committed[partition]!.note,
@@ -55,12 +63,12 @@ class World {
       root: "/",
       stat: async (name) =>
         this.files.has(name) ? { size: this.files.get(name)!.length, writer: this.writerOfFiles } : null,
-      read: async (name) => Buffer.from(this.files.get(name)!),
+      read: async (name) => Buffer.from(this.files.get(name)!, "latin1"),
       list: async ({ prefix }) => [...this.files.keys()].filter((name) => name.startsWith(prefix)),
       write: async ({ name }, content, mayReplace) => {
         if (!mayReplace && this.files.has(name)) return false;
         // The worse kind of failure: the file is stored, and the response is lost.
-        this.files.set(name, `${content}`);
+        this.files.set(name, Buffer.from(content).toString("latin1"));
         if (this.uploadsLeft-- === 0) throw new RetriableError("the store is down");
         return true;
       },
@@ -251,12 +259,30 @@ describe("a writer", () => {
     world.committed[0] = { offset: 0, note: "cuts=2 from=1" };
     for (const _attempt of [1, 2]) {
       world.start({ "flush.size": 2 });
-      await expect(world.write([recordAt(0, { id: 7 }), recordAt(1, { id: 8 })])).rejects.toThrow(
-        "recreated",
-      );
+      await world.write([recordAt(0, { id: 7 }), recordAt(1, { id: 8 })]);
       world.commit();
     }
-    expect(Object.values(world.ids)).toEqual([[0, 1]]);
+    expect([Object.values(world.ids), world.problems]).toEqual([
+      [[0, 1]],
+      [expect.stringContaining("recreated")],
+    ]);
+  });
+
+  it("holds back only the partition with a conflict, until the old file is gone", async () => {
+    const world = new World();
+    const name = "topics/t/partition=0/t+0+0000000000.json";
+    world.files.set(name, "old");
+    world.start({ "flush.size": 1, "max.buffered.bytes": 150 });
+    for (const offset of [0, 1, 2]) await world.write([recordAt(offset), recordAt(offset, { id: 9 }, 1)]);
+    world.commit();
+    expect([world.committed.map(({ offset }) => offset), ...world.flags.ids]).toEqual([
+      [0, 3],
+      "held-partition:t-0",
+    ]);
+    world.files.delete(name);
+    world.start({ "flush.size": 1 });
+    await world.write(range(0, 3));
+    expect([Object.values(world.ids).flat(), ...world.flags.ids]).toEqual([[9, 9, 9, 0, 1, 2]]);
   });
 
   it("skips no record when the offsets go back while it runs", async () => {
@@ -332,12 +358,74 @@ describe("a writer", () => {
     });
   });
 
-  it("starts a new Parquet file when the schema changes, and only then", async () => {
+  it("with NONE starts a new Parquet file when the schema changes, and only then", async () => {
     const world = new World();
-    world.start({ "flush.size": 4, "format.class": "ParquetFormat" });
+    world.start({ "flush.size": 4, "format.class": "ParquetFormat", "schema.compatibility": "NONE" });
     const types = ["int32", "int32", "int64", "int32"] as const;
     await world.write(types.map((type, offset) => ({ ...recordAt(offset, 1), valueSchema: { type } })));
     expect(Object.keys(world.ids)).toEqual([0, 2, 3].map((at) => `partition=0/t+0+000000000${at}.parquet`));
+  });
+});
+
+describe.each(["ParquetFormat", "AvroFormat"])("alternating schemas in %s", (format) => {
+  const id = { type: "int32" } as const;
+  const tags = (fields: Parameters<typeof struct>[0]) => ({ type: "array", items: struct(fields) }) as const;
+  const schemas = [
+    { ...struct({ id, tags: tags({ n: id }) }), version: 1 },
+    { ...struct({ id, tags: tags({ n: id, note: { type: "string", default: "none" } }) }), version: 2 },
+  ];
+  const row = (at: number, note?: string) => ({ id: at, tags: [{ n: at, ...(note && { note }) }] });
+  const records = [0, 1, 2, 3].map((at) => ({
+    ...recordAt(at, row(at, at % 2 === 1 ? "set" : undefined)),
+    valueSchema: schemas[at % 2]!,
+  }));
+  const config = { "flush.size": 4, "format.class": format };
+  async function rowsIn(text: string): Promise<unknown[]> {
+    const bytes = new Uint8Array(Buffer.from(text, "latin1"));
+    if (format === "ParquetFormat") return await parquetReadObjects({ file: bytes.buffer });
+    return (await Array.fromAsync(avroRecords(Readable.from([bytes])))).flat().map(({ value }) => value);
+  }
+
+  it.each([
+    [
+      {},
+      [
+        [row(0), row(2)],
+        [row(1, "set"), row(3, "set")],
+      ],
+    ],
+    [{ "schema.compatibility": "BACKWARD" }, [[row(0)], [row(1, "set"), row(2, "none"), row(3, "set")]]],
+    [{ "schema.compatibility": "FORWARD" }, [[row(0), row(1), row(2), row(3)]]],
+  ])("share files with %j, also after a crash and after a reset", async (more, expected) => {
+    const world = new World();
+    world.start({ ...config, ...more }, true);
+    world.uploadsLeft = 0;
+    await expect(world.write(records)).rejects.toThrow("down");
+    for (const _attempt of ["replay", "reset"]) {
+      world.start({ ...config, ...more }, true);
+      await world.write(records);
+      world.committed[0] = { offset: 0, note: "" };
+    }
+    expect([await Promise.all([...world.files.values()].map(rowsIn)), world.problems]).toEqual([
+      expected,
+      [],
+    ]);
+  });
+
+  it("are not merged when a round is replayed that was written without merging", async () => {
+    const world = new World();
+    world.committed[0] = { offset: 0, note: "cuts=4 from=0" };
+    world.start(config);
+    await world.write(records);
+    expect(world.files.size).toBe(4);
+  });
+
+  it("keep a file of their own if they cannot be projected", async () => {
+    const world = new World();
+    world.start({ ...config, "flush.size": 2, "schema.compatibility": "FULL" });
+    const valueSchema = { ...struct({ id, other: id }), version: 2 };
+    await world.write([{ ...recordAt(0, { id: 0, other: 1 }), valueSchema }, records[2]!]);
+    expect([world.files.size, world.rejected]).toEqual([2, []]);
   });
 });
 
@@ -347,7 +435,7 @@ it("keeps other files after its offset was reset to one above zero, unless told 
   await world.write(range(0, 4));
   world.committed[0] = { offset: 2, note: "" };
   for (const _attempt of [1, 2]) {
-    world.start({ "flush.size": 3 });
+    world.start({ "flush.size": 3, "behavior.on.existing.files": "fail" });
     await expect(world.write(range(2, 5))).rejects.toMatchObject({ name: "ConfigError" });
     world.commit();
   }
@@ -368,7 +456,8 @@ it.for([
   world.committed[0] = { offset, note: "" };
   for (const _attempt of [1, 2]) {
     world.start({ "flush.size": size }, hasLast);
-    await expect(world.write(range(offset, 4))).rejects.toThrow("already exists with offsets of");
+    await world.write(range(offset, 4));
+    expect(world.problems).toEqual([expect.stringContaining("already exists with offsets of")]);
     world.commit();
   }
   // The same files may be written again.
@@ -387,7 +476,8 @@ it("keeps a file that appears between its claim and its upload, also after a res
   };
   for (const _attempt of [1, 2]) {
     world.start({ "flush.size": 2 });
-    await expect(world.write(range(0, 2))).rejects.toThrow("another connector");
+    await world.write(range(0, 2));
+    expect(world.problems).toEqual([expect.stringContaining("another connector")]);
   }
   expect([...world.files.values()]).toEqual(["other"]);
 });

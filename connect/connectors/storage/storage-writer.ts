@@ -4,6 +4,7 @@
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import type { SinkContext, SinkWriter } from "../../connector.ts";
 import { ConfigError, DataError, RetriableError } from "../../errors.ts";
+import type { Flag } from "../../flags.ts";
 import type { SinkRecord } from "../../record.ts";
 import type { FileLayout, OutputFile, Rows, StorageOptions } from "./file-layout.ts";
 import { FileRounds, idleNote, type Round } from "./file-rounds.ts";
@@ -37,7 +38,9 @@ interface ListedFile {
 interface Partition {
   readonly topic: string;
   readonly partition: number;
-  readonly rounds: FileRounds<Rows>;
+  rounds: FileRounds<Rows>;
+  /** Set while the partition is held back. Its records are dropped, and the next task reads them again. */
+  held?: { readonly offset: number; readonly note: string };
   /** The files at later offsets when the task first wrote to a folder, by prefix and extension. */
   readonly ahead: Map<string, ListedFile[]>;
 }
@@ -47,12 +50,14 @@ const filesAtOnce = 4;
 const listingsMax = 1_000;
 
 const keyOf = (topic: string, partition: number): string => `${topic}-${partition}`;
+const heldFlag = ({ topic, partition }: Partition): string => `held-partition:${keyOf(topic, partition)}`;
 
 export class StorageWriter implements SinkWriter {
   readonly #context: SinkContext<StorageOptions>;
   readonly #layout: FileLayout;
   readonly #store: FileStore;
   readonly #partitions = new Map<string, Partition>();
+  readonly #raise = (flag: Flag): void => this.#context.flags.raise(flag);
   /** True from the start of `write` until it succeeds, so also between a failure and its retry. */
   #isWriting = false;
 
@@ -85,6 +90,7 @@ export class StorageWriter implements SinkWriter {
     }
     for (const record of records) {
       const { topic, partition, offset } = record.origin;
+      if (this.#partitionOf(topic, partition).held !== undefined) continue;
       if (offset < (this.#partitionOf(topic, partition).rounds.nextOffset ?? 0)) {
         if (isRetry) continue;
         this.#restart(topic, partition);
@@ -121,7 +127,7 @@ export class StorageWriter implements SinkWriter {
     }
     const nowMs = Date.now();
     try {
-      const entry = this.#layout.entryOf(record, rounds.begin(offset, nowMs));
+      const entry = this.#layout.entryOf(record, rounds.begin(offset, nowMs), this.#raise);
       if (entry === null) rounds.skip(offset);
       else rounds.add(entry, nowMs);
       return null;
@@ -138,22 +144,39 @@ export class StorageWriter implements SinkWriter {
 
   /** Returns early if the commit fails, as it can during a rebalance. The next tick tries again. */
   async #storeEnded(): Promise<void> {
-    const { commit, noteOf } = this.#context;
+    const { commit, noteOf, flags } = this.#context;
     for (;;) {
       const due = [...this.#partitions.values()].filter(({ rounds }) => rounds.pending.length > 0);
       if (due.length === 0) return;
-      await forEachAtOnce(due, partitionsAtOnce, (partition) => this.#claim(partition));
+      await this.#forEachPartition(due, (partition) => this.#claim(partition));
       await commit();
       const writable = ({ topic, partition, rounds }: Partition): readonly Round<Rows>[] =>
         rounds.writable(noteOf(topic, partition));
       if (due.every((owner) => writable(owner).length === 0)) return;
-      await forEachAtOnce(due, partitionsAtOnce, async (owner) => {
+      await this.#forEachPartition(due, async (owner) => {
         for (const round of writable(owner)) {
           await this.#forEachFile(owner, round, (file) => this.#upload(round, file));
           owner.rounds.stored();
+          flags.clear(heldFlag(owner));
         }
       });
     }
+  }
+
+  /** Holds back a partition whose files would destroy or repeat records, and continues with the others. */
+  #forEachPartition(due: readonly Partition[], run: (owner: Partition) => Promise<void>): Promise<void> {
+    const { options, flags } = this.#context;
+    return forEachAtOnce(due, partitionsAtOnce, (owner) =>
+      run(owner).catch((error: unknown) => {
+        const option = error instanceof ConfigError ? error.option : null;
+        const isConflict = option === "behavior.on.existing.files" && options[option] === null;
+        if (!isConflict && option !== "topics.dir") throw error;
+        owner.held = { offset: owner.rounds.firstUnstored!, note: owner.rounds.note };
+        owner.rounds = new FileRounds(this.#layout.rules, idleNote);
+        const problem = `${(error as Error).message} The partition is held back until the task restarts.`;
+        flags.raise({ id: heldFlag(owner), problem, repair: flags.command("restart") });
+      }),
+    );
   }
 
   /** Works on several folders at once, so that the files of each appear in the order of their offsets. */
@@ -172,12 +195,12 @@ export class StorageWriter implements SinkWriter {
   /** Throws if a new round would replace a file that holds other records, or repeat those of a file. */
   async #claim(owner: Partition): Promise<void> {
     const { rounds } = owner;
-    const isChecked = this.#context.options["behavior.on.existing.files"] === "fail";
+    const isChecked = this.#context.options["behavior.on.existing.files"] !== "overwrite";
     for (const round of rounds.pending.filter(({ isClaimed }) => !isClaimed)) {
       let isAnyTaken = false;
       await this.#forEachFile(owner, round, async (file) => {
         const stored = isChecked ? await this.#store.stat(file.name) : null;
-        if (isChecked && !rounds.followsUnnotedFiles) await this.#checkOverlap(owner, file);
+        if (isChecked && !rounds.followsUnnotedFiles) await this.#checkOverlap(owner, round, file);
         if (stored === null) return;
         isAnyTaken = true;
         // A recreated topic starts at zero.
@@ -190,7 +213,11 @@ export class StorageWriter implements SinkWriter {
   }
 
   /** After a reset, files can begin and end at other offsets, and so repeat records under free names. */
-  async #checkOverlap({ ahead }: Partition, file: OutputFile): Promise<void> {
+  async #checkOverlap(
+    { topic, partition, ahead }: Partition,
+    round: Round<Rows>,
+    file: OutputFile,
+  ): Promise<void> {
     const { prefix, extension, firstOffset, lastOffset } = file;
     let listed = ahead.get(prefix + extension);
     if (listed === undefined) {
@@ -204,8 +231,11 @@ export class StorageWriter implements SinkWriter {
       if (ahead.size >= listingsMax) ahead.clear();
       ahead.set(prefix + extension, listed);
     }
+    // The files of a round overlap if its schemas alternate.
+    const isOwn = (name: string): boolean =>
+      round.files.some((it) => this.#layout.outputsOf(topic, partition, it).some((own) => own.name === name));
     const other = listed.find(
-      ({ name, first, last }) => first <= lastOffset && last >= firstOffset && name !== file.name,
+      ({ name, first, last }) => first <= lastOffset && last >= firstOffset && !isOwn(name),
     );
     if (other !== undefined) throw this.#conflict(other.name, `with offsets of ${file.name}`);
   }
@@ -241,13 +271,15 @@ export class StorageWriter implements SinkWriter {
   }
 
   safe(topic: string, partition: number): number | null {
-    const { firstUnstored, nextOffset } = this.#partitionOf(topic, partition).rounds;
+    const { held, rounds } = this.#partitionOf(topic, partition);
+    const { firstUnstored, nextOffset } = rounds;
     // Infinity also covers records that transforms dropped, but not those of an unfinished `write`.
-    return firstUnstored ?? (this.#isWriting ? nextOffset : Number.POSITIVE_INFINITY);
+    return held?.offset ?? firstUnstored ?? (this.#isWriting ? nextOffset : Number.POSITIVE_INFINITY);
   }
 
   note(topic: string, partition: number): string {
-    return this.#partitionOf(topic, partition).rounds.note;
+    const { held, rounds } = this.#partitionOf(topic, partition);
+    return (held ?? rounds).note;
   }
 
   release(topic: string, partition: number): void {

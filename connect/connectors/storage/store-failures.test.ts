@@ -119,7 +119,7 @@ describe("S3", { timeout: 30_000 }, () => {
     const statuses = [200, 412];
     await using server = await serve((method) => [method === "PUT" ? statuses.shift()! : 403]);
     await write(server.url);
-    await expect(write(server.url)).rejects.toThrow("may not read it");
+    expect((await write(server.url)).warnings.join()).toContain("may not read it");
   });
 
   it("is written without conditional writes only if the connector may look for the file", async () => {
@@ -142,8 +142,18 @@ describe("S3", { timeout: 30_000 }, () => {
     const offset = (await tryOut(s3Source, { options })).offset!;
     expect((await tryOut(s3Source, { options, offset })).records).toEqual([]);
     keys.unshift("a");
-    await expect(tryOut(s3Source, { options, offset })).rejects.toThrow("Raise upload.duration.max.ms");
+    expect((await tryOut(s3Source, { options, offset })).warnings.join()).toContain("Raise upload.duration");
     expect((await tryOut(s3Source, { options, offset: { before: 0 } })).records).toHaveLength(2);
+  });
+
+  it("skips no object whose download breaks off", async () => {
+    const listing = "<ListBucketResult><Contents><Key>topics/t/a</Key></Contents></ListBucketResult>";
+    await using server = await serve((_method, { searchParams }) => {
+      if (searchParams.has("uploads")) return [200, "<ListMultipartUploadsResult/>"];
+      if (searchParams.has("list-type")) return [200, listing];
+      return [200, "1\n2\n3\n4\n5", { "content-length": "99", connection: "close" }];
+    });
+    await expect(tryOut(s3Source, { options: s3At(server.url) })).rejects.toThrow("Could not read");
   });
 
   it("is read by its own clock, and without the right to list uploads", async () => {
