@@ -1,10 +1,12 @@
 // The bulk API that Elasticsearch and OpenSearch share: a record's operation, and what its result means.
+import { hash } from "node:crypto";
 import { quoted } from "../../../base/quoted.ts";
 import { jsonFormText } from "../../data/json-form.ts";
 import { parseJson } from "../../data/json-text.ts";
 import { base64, Decimal, isObject, kindOf } from "../../data/schema.ts";
-import { ConfigError, DataError } from "../../errors.ts";
+import { DataError } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
+import { dataStreamOf, withTimestamp } from "./data-streams.ts";
 import type { ElasticsearchOptions } from "./options.ts";
 
 const idBytesMax = 512;
@@ -14,7 +16,7 @@ const versionsPerRecord = 1_000_000;
 
 export interface Operation {
   readonly record: SinkRecord;
-  readonly action: "index" | "update" | "delete";
+  readonly action: "index" | "update" | "delete" | "create";
   readonly index: string;
   readonly id: string;
   /** JSON text. Null for a deletion, and for an update that only reads the version. */
@@ -25,26 +27,18 @@ export interface Operation {
   readonly versionSource: "offset" | "header" | "timestamp";
   /** A document with the same version is not replaced. */
   readonly isStrict?: boolean;
-  /** A field for which the record has only a placeholder, so that the document must exist already. */
+  /** A field for which the record has only a placeholder, so that an update needs an existing document. */
   readonly lacks: string | undefined;
 }
 
 export function ignoresKey({ topic }: SinkRecord, options: ElasticsearchOptions): boolean {
-  return options["key.ignore"] || options["topic.key.ignore"].includes(topic);
-}
-
-export function missingDocumentError(
-  { record, lacks }: Pick<Operation, "record" | "lacks">,
-  remedy: string,
-): Error {
-  return new ConfigError(
-    `the record ${record.id} has only the placeholder of an unchanged TOAST value for ${quoted(lacks!)}. ` +
-      `To continue, ${remedy}, or set unavailable.value.on.insert=omit. REPLICA IDENTITY FULL on the ` +
-      "source table prevents this",
+  // A data stream keeps every record, so a key that recurs cannot be its id.
+  return (
+    dataStreamOf(options) !== null || options["key.ignore"] || options["topic.key.ignore"].includes(topic)
   );
 }
 
-/** Throws DataError or ConfigError. */
+/** Throws DataError. */
 export function operationOf(
   record: SinkRecord,
   options: ElasticsearchOptions,
@@ -53,20 +47,18 @@ export function operationOf(
   const { value, origin } = record;
   const usesKey = record.key !== null && !ignoresKey(record, options);
   const id = usesKey ? idOf(record) : `${origin.topic}+${origin.partition}+${origin.offset}`;
-  const index = options["index.name"].replaceAll("${topic}", () => record.topic.toLowerCase());
-  const action = value === null ? "delete" : options["write.method"] === "upsert" ? "update" : "index";
+  const stream = dataStreamOf(options);
+  const index = (stream ?? options["index.name"]).replaceAll("${topic}", () => record.topic.toLowerCase());
   // A document without a key is a copy of one record, and replaces no value.
   const fields = usesKey && isObject(value) ? Object.entries(value) : [];
   const unavailable = fields.find(([, item]) => isPlaceholder(item))?.[0];
-  const lacks = options["unavailable.value.on.insert"] === "fail" ? unavailable : undefined;
-  if (lacks !== undefined && action === "index")
-    throw missingDocumentError({ record, lacks }, "set write.method=upsert");
+  const lacks = options["unavailable.value.on.insert"] === "omit" ? undefined : unavailable;
   const known =
     unavailable === undefined ? value : Object.fromEntries(fields.filter(([, item]) => !isPlaceholder(item)));
   const document = value === null ? null : jsonFormText(known, record.valueSchema);
   if (document?.startsWith("{") === false)
     throw new DataError(`a document must be an object, not ${kindOf(value)}`);
-  if (action === "update") refuseLongDecimals(parseJson(document!), "");
+  const action = document === null ? "delete" : writeAction(document, lacks !== undefined, options);
   const operation = {
     record,
     action,
@@ -77,6 +69,12 @@ export function operationOf(
     version: null,
     versionSource: "offset",
   } as const;
+  if (stream !== null) {
+    const stamped = withTimestamp(document!, options["data.stream.timestamp.field"], record.timestamp);
+    // The digest tells a replay from another record at the same offset, as in a recreated topic.
+    const unique = `${id}+${hash("sha256", stamped, "base64url").slice(0, 11)}`;
+    return { ...operation, action: "create", id: unique, document: stamped };
+  }
   if (!usesKey) {
     // The version decreases as the timestamp grows. So a replay of this record is accepted, but a later
     // record at the same offset, from a recreated topic, is refused.
@@ -84,10 +82,26 @@ export function operationOf(
     return { ...operation, version: msLeft * BigInt(versionsPerRecord), versionSource: "timestamp" };
   }
   // The server assigns the versions of upserts, so a delete between them cannot set its own version.
-  if (options["write.method"] === "upsert") return operation;
+  if (options["write.method"] === "upsert" || action === "update") return operation;
   const own = ownVersion(record, options["external.version.header"]);
   if (own !== null) return { ...operation, version: own, versionSource: "header", isStrict: true };
   return { ...operation, version: BigInt(origin.offset) };
+}
+
+/** An update keeps the value behind a placeholder, but cannot check a version. Throws DataError. */
+function writeAction(
+  document: string,
+  hasPlaceholder: boolean,
+  options: ElasticsearchOptions,
+): "index" | "update" {
+  const isUpsert = options["write.method"] === "upsert";
+  const keepsValue =
+    hasPlaceholder && (options["unavailable.value.on.insert"] ?? options["external.version.header"]) === null;
+  if (!isUpsert && !keepsValue) return "index";
+  const rounded = longDecimalIn(parseJson(document), "");
+  if (rounded === undefined) return "update";
+  if (!isUpsert) return "index";
+  throw new DataError(`write.method=upsert would round the field ${quoted(rounded)}; cast it to a string`);
 }
 
 function idOf({ key, keySchema }: SinkRecord): string {
@@ -108,13 +122,11 @@ function ownVersion({ headers }: SinkRecord, name: string | null): bigint | null
 }
 
 /** To merge a document, the server parses it and writes it again, with every fraction as a double. */
-function refuseLongDecimals(json: unknown, path: string): void {
-  if (json instanceof Decimal) {
-    throw new DataError(`write.method=upsert would round the field ${quoted(path)}; cast it to a string`);
-  }
-  if (!Array.isArray(json) && !isObject(json)) return;
-  for (const [name, item] of Object.entries(json))
-    refuseLongDecimals(item, path === "" ? name : `${path}.${name}`);
+function longDecimalIn(json: unknown, path: string): string | undefined {
+  if (json instanceof Decimal) return path;
+  return Object.entries(Array.isArray(json) || isObject(json) ? json : {})
+    .map(([name, item]) => longDecimalIn(item, path === "" ? name : `${path}.${name}`))
+    .find((found) => found !== undefined);
 }
 
 export function bulkLines({ action, index, id, document, version, isStrict, lacks }: Operation): string {
@@ -134,6 +146,7 @@ export interface BulkError {
 
 export interface BulkItem {
   readonly status: number;
+  readonly _index?: string;
   readonly _version?: number;
   readonly error?: BulkError;
 }
@@ -141,6 +154,10 @@ export interface BulkItem {
 export type Outcome =
   | { readonly kind: "stored" }
   | { readonly kind: "missing" }
+  /** Another record has the id. */
+  | { readonly kind: "taken" }
+  /** The document is stored, but in an index instead of a data stream. */
+  | { readonly kind: "misplaced" }
   | { readonly kind: "outdated"; readonly current: bigint }
   | { readonly kind: "malformed" | "transient" | "refused"; readonly reason: string };
 
@@ -159,19 +176,18 @@ function reasonOf(error: BulkError | undefined): string {
   return `${error.type}: ${error.reason}${cause}`;
 }
 
-/** Throws ConfigError if the version of a keyless record's document comes from another record. */
-function checkSameRecord({ id, version, versionSource }: Operation, current: number): void {
+/** True if the version of a keyless record's document comes from another record. */
+function isTaken({ version, versionSource }: Operation, current: number): boolean {
   // A low version was assigned by the server, and says nothing about the record.
-  if (versionSource !== "timestamp" || current < versionsPerRecord) return;
-  if (Math.abs(current - Number(version)) < versionsPerRecord / 2) return;
-  const problem = `the document ${id} holds a record from before the topic was recreated`;
-  throw new ConfigError(`${problem}; set index.name to a new index, or delete the old one`, "index.name");
+  if (versionSource !== "timestamp" || current < versionsPerRecord) return false;
+  return Math.abs(current - Number(version)) >= versionsPerRecord / 2;
 }
 
-/** Throws ConfigError. */
-export function outcomeOf(operation: Operation, { status, error, _version }: BulkItem): Outcome {
+export function outcomeOf(operation: Operation, { status, error, _index, _version }: BulkItem): Outcome {
   if (error?.type === "document_missing_exception") return { kind: "missing" };
-  checkSameRecord(operation, _version ?? 0);
+  if (isTaken(operation, _version ?? 0)) return { kind: "taken" };
+  if (operation.action === "create" && (status === 201 || status === 409))
+    return { kind: _index === operation.index && status === 201 ? "misplaced" : "stored" };
   const isGone =
     operation.action === "delete" && (error === undefined || error.type === "index_not_found_exception");
   if ((status >= 200 && status < 300) || (status === 404 && isGone)) return { kind: "stored" };
@@ -180,7 +196,7 @@ export function outcomeOf(operation: Operation, { status, error, _version }: Bul
     if (operation.versionSource === "header") return { kind: "stored" };
     const current = /current version \[(\d+)\]/.exec(reason)?.[1];
     if (current === undefined) return { kind: "refused", reason };
-    checkSameRecord(operation, Number(current));
+    if (isTaken(operation, Number(current))) return { kind: "taken" };
     return operation.isStrict
       ? { kind: "transient", reason }
       : { kind: "outdated", current: BigInt(current) };

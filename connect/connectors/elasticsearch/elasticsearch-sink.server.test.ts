@@ -88,7 +88,8 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     const update = { key: "1", value: { n: 1, text: "__debezium_unavailable_value" } };
     const upsert = { ...lenient, "write.method": "upsert" };
     await write("toast", [{ key: "1", value: { n: 0, text: "long" } }]);
-    await expect(write("toast", [update], lenient)).rejects.toThrow(/"text".*write.method=upsert/);
+    const strict = { "unavailable.value.on.insert": "fail" };
+    await expect(write("toast", [update], { ...lenient, ...strict })).rejects.toThrow('value for "text"');
     const fields = [
       { field: "n", schema: { type: "int32" } },
       { field: "text", schema: { type: "string", default: "" } },
@@ -96,11 +97,73 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     await write("toast", [update, { ...update, valueSchema: { type: "struct", fields } }], upsert);
     const orphan = { ...update, key: "2" };
     await write("toast", [orphan, { key: "2", value: null }], upsert);
-    await expect(write("toast", [orphan], upsert)).rejects.toThrow("unavailable.value.on.insert=omit");
+    await expect(write("toast", [orphan], { ...upsert, ...strict })).rejects.toThrow(
+      "unavailable.value.on.insert=omit",
+    );
     await write("toast", [orphan], { ...upsert, "unavailable.value.on.insert": "omit" });
     expect(await documents("toast")).toEqual({ 1: { n: 1, text: "long" }, 2: { n: 1 } });
     await write("toast-log", [update], { "key.ignore": true });
     expect(Object.values(await documents("toast-log"))).toEqual([update.value]);
+  });
+
+  it("keeps the value of a placeholder by default, and flags a document that has none", async () => {
+    const text = "__debezium_unavailable_value";
+    await write("kept", [{ key: "1", value: { n: 0, text: "old" }, offset: 500 }]);
+    const changes = [
+      { n: 1, text: "long" },
+      { n: 2, text },
+    ].map((value) => ({ key: "1", value }));
+    expect((await write("kept", changes)).warnings).toEqual([]);
+    const { warnings } = await write(
+      "kept",
+      [3, 4].map((n) => ({ key: "2", value: { n, text } })),
+    );
+    expect(warnings).toEqual([expect.stringContaining("Snapshot the source table")]);
+    expect(await documents("kept")).toEqual({ 1: { n: 2, text: "long" }, 2: { n: 4 } });
+  });
+
+  it("appends each record to a data stream once, with its time", async () => {
+    await server.request("PUT", "/_index_template/logs", { index_patterns: ["logs-*-*"], data_stream: {} });
+    const stream = {
+      "data.stream.type": "LOGS",
+      "data.stream.dataset": "shop",
+      "data.stream.timestamp.field": "at",
+      "behavior.on.null.values": "ignore",
+    };
+    const values = [
+      { n: 0 },
+      { n: 1, at: "2026-01-17" },
+      { n: 2, "@timestamp": "2026-01-18" },
+      { at: "soon" },
+    ];
+    const records = values.map((value) => ({ key: "same", value, timestamp: 1_000 }));
+    for (const given of [records, records, [{ value: { n: 3 }, timestamp: 2_000 }]]) {
+      const { rejected, warnings } = await write("Web", given, stream);
+      expect([rejected.length, warnings]).toEqual([given === records ? 1 : 0, []]);
+    }
+    const stored = Object.values(await documents("logs-shop-web")) as { "@timestamp": string }[];
+    expect(stored.map((it) => it["@timestamp"]).sort()).toEqual([
+      "1970-01-01T00:00:01.000Z",
+      "1970-01-01T00:00:02.000Z",
+      "2026-01-17",
+      "2026-01-18",
+    ]);
+    const { warnings } = await write("web", records.slice(0, 1), { ...stream, "data.stream.type": "other" });
+    expect(warnings).toEqual([expect.stringContaining("other-shop-web is an index")]);
+    await expect(write("web", records, { ...stream, "write.method": "upsert" })).rejects.toThrow(
+      "no upserts",
+    );
+  });
+
+  it("sends an API key in either form, and quotes no invalid one", async () => {
+    await using other = await startHttp(() => ({ body: { items: [{ index: { status: 201 } }] } }));
+    const send = (key: string) =>
+      write("a", [{ key: "1", value: { a: 1 } }], { "connection.url": other.url, "connection.api.key": key });
+    for (const key of ["id:key", btoa("id:key")]) await send(key);
+    expect(other.requests.map(({ headers }) => headers.authorization)).toEqual(
+      Array(2).fill("ApiKey aWQ6a2V5"),
+    );
+    await expect(send("top\nsecret")).rejects.toThrow(/^set either a valid connection.api.key or [\w.]+$/);
   });
 
   it("applies a tombstone between two upserts again when they are replayed", async () => {
@@ -136,7 +199,7 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
   it.each([
     ["insert", { n: 1 }],
     ["upsert", { n: 1, tag: 1 }],
-  ])("replays a keyless %s, but stops at another record with its offset", async (method, replayed) => {
+  ])("replays a keyless %s, and keeps it beside another record with its offset", async (method, replayed) => {
     const more = { ...lenient, "write.method": method };
     const records = [0, 1].map(() => ({ value: { n: 1 }, timestamp: 1_000 }));
     const stamped = `${method}+0+0`;
@@ -146,10 +209,13 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     await server.request("POST", `/${method}/_update/${encodeURIComponent(stamped)}`, { doc: { tag: 1 } });
     await write(method, records, more);
     const later = [{ value: { n: 2 }, timestamp: 1_001 }];
-    await expect(write(method, later, more)).rejects.toThrow("set index.name");
-    await write(method, later, { ...more, "index.name": `${method}-2` });
-    expect(await documents(method)).toEqual({ [stamped]: replayed, [plain]: replayed });
-    expect(await documents(`${method}-2`)).toEqual({ [stamped]: { n: 2 } });
+    for (let pass = 0; pass < 2; pass++)
+      expect((await write(method, later, more)).warnings).toEqual([expect.stringContaining("recreated")]);
+    expect(await documents(method)).toEqual({
+      [stamped]: replayed,
+      [plain]: replayed,
+      [`${stamped}+1001`]: { n: 2 },
+    });
   });
 
   it("reports the bulks that are stored, and continues there after a failure", async () => {
@@ -172,10 +238,10 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     expect(flaky.requests.map(({ body }) => /"offset":(\d)/.exec(body)![1]).join("")).toBe("012323");
   });
 
-  it("stops if two topics differ only in case, unless index.name merges them", async () => {
+  it("flags two topics that differ only in case, unless index.name merges them", async () => {
     const records = ["Twin", "twin"].map((topic) => ({ topic, key: topic, value: { n: 1 } }));
-    await expect(write("twin", records, lenient)).rejects.toThrow("have the same index");
-    await write("twin", records, { "index.name": "twins" });
+    expect((await write("twin", records)).warnings).toEqual([expect.stringContaining("have the same index")]);
+    expect((await write("twin", records, { "index.name": "twins" })).warnings).toEqual([]);
     expect(await documents("twins")).toEqual({ Twin: { n: 1 }, twin: { n: 1 } });
   });
 

@@ -5,6 +5,7 @@
 // that moved to another partition). Only the partition's owner can commit, so a commit tells the two apart.
 // The owner then writes the document under the version that it already has.
 import { createHash, randomUUID } from "node:crypto";
+import { quoted } from "../../../base/quoted.ts";
 import { basicAuthorization } from "../../../base/text.ts";
 import { type Problems, type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";
 import { ConfigError, DataError, fullMessage, orElse, retriable } from "../../errors.ts";
@@ -15,12 +16,12 @@ import {
   type BulkItem,
   bulkLines,
   ignoresKey,
-  missingDocumentError,
   type Operation,
   type Outcome,
   operationOf,
   outcomeOf,
 } from "./bulk.ts";
+import { dataStreamOf } from "./data-streams.ts";
 import { type ElasticsearchOptions, elasticsearchOptions } from "./options.ts";
 
 const checkTimeoutMs = 5_000;
@@ -36,6 +37,13 @@ function serversOf(options: ElasticsearchOptions, signal: AbortSignal): HttpRequ
   }
   const headers = new Headers({ "content-type": "application/x-ndjson" });
   const { "connection.username": user, "connection.password": password } = options;
+  const key = options["connection.api.key"]?.trim();
+  if (key && (user !== null || !/^[\w+/=:-]+$/.test(key)))
+    throw new ConfigError(
+      "set either a valid connection.api.key or connection.username",
+      "connection.api.key",
+    );
+  if (key) headers.set("authorization", `ApiKey ${key.includes(":") ? btoa(key) : key}`);
   if (user !== null) headers.set("authorization", basicAuthorization(user, password ?? ""));
   const timeoutMs = options["connection.timeout.ms"] + options["read.timeout.ms"];
   return urls.map((url) => ({ url, method: "GET", headers, signal, timeoutMs }));
@@ -45,13 +53,18 @@ function* inBulks(operations: readonly Operation[], options: ElasticsearchOption
   const bytesMax = options["bulk.size.bytes"] < 0 ? Number.POSITIVE_INFINITY : options["bulk.size.bytes"];
   let bulk: Operation[] = [];
   let bytes = 0;
+  const replaced = new Set<string>();
   for (const operation of operations) {
     const size = Buffer.byteLength(bulkLines(operation));
-    if (bulk.length > 0 && (bulk.length >= options["batch.size"] || bytes + size > bytesMax)) {
+    // A replacement may have to be sent again with another version, which must happen before an update.
+    const mustWait = operation.action === "update" && replaced.has(operation.id);
+    if (bulk.length > 0 && (bulk.length >= options["batch.size"] || bytes + size > bytesMax || mustWait)) {
       yield bulk;
       bulk = [];
       bytes = 0;
+      replaced.clear();
     }
+    if (operation.action === "index") replaced.add(operation.id);
     bulk.push(operation);
     bytes += size;
   }
@@ -77,6 +90,8 @@ class ElasticsearchWriter implements SinkWriter {
   #token = "";
   /** The topics that this task has been assigned. */
   readonly #topics = new Set<string>();
+  /** The indexes that have been flagged as shared, so that a dismissed flag stays away. */
+  readonly #shared = new Set<string>();
 
   constructor(context: SinkContext<ElasticsearchOptions>) {
     this.#context = context;
@@ -106,7 +121,7 @@ class ElasticsearchWriter implements SinkWriter {
       ({ origin }) => origin.offset >= (this.#writing.get(partitionName(origin)) ?? 0),
     );
     for (const { origin } of records.toReversed()) this.#writing.set(partitionName(origin), origin.offset);
-    this.#refuseSharedIndex(records);
+    this.#checkSharedIndex(records);
     const operations: Operation[] = [];
     for (const record of records) {
       const operation = await this.#operationOf(record);
@@ -130,11 +145,36 @@ class ElasticsearchWriter implements SinkWriter {
     const keyless = bulk.filter(({ action, version }) => action === "update" && version !== null);
     if (keyless.length === 0) return bulk;
     const outcomes = await this.#outcomesOf(keyless.map((it) => ({ ...it, document: null })));
+    const taken = new Set(keyless.filter((_, at) => outcomes[at]!.kind === "taken"));
+    if (taken.size > 0)
+      return await this.#withCreations(bulk.map((it) => (taken.has(it) ? this.#moved(it) : it)));
     const missing = new Set(keyless.filter((_, at) => outcomes[at]!.kind === "missing"));
     // Only the first operation on a document creates it.
     const first = new Map([...missing].toReversed().map((it) => [`${it.index}/${it.id}`, it]));
     const creations = new Set(first.values());
     return bulk.map((it) => (creations.has(it) ? { ...it, action: "index", isStrict: true } : it));
+  }
+
+  /** Gives a keyless record an id of its own, because one from before the topic was recreated has its id. */
+  #moved(operation: Operation): Operation {
+    const { index, id, record } = operation;
+    const { topic } = record.origin;
+    const problem = `The topic ${topic} seems to be recreated, so ${index} has its old and new records.`;
+    this.#context.flags.raise({ id: `recreated-topic:${topic}`, problem });
+    return { ...operation, id: `${id}+${record.timestamp}` };
+  }
+
+  /** The document is written without the field for which its record has only a placeholder. */
+  #incomplete(operation: Operation): Operation {
+    const { record, lacks } = operation;
+    const option = "unavailable.value.on.insert";
+    const problem =
+      `The record ${record.id} has only the placeholder of an unchanged TOAST value for ${quoted(lacks!)}, ` +
+      "which its document cannot keep. Snapshot the source table to fill it. REPLICA IDENTITY FULL " +
+      `prevents this, and ${option}=omit accepts it.`;
+    if (this.#context.options[option] === "fail") throw new ConfigError(problem, option);
+    this.#context.flags.raise({ id: `missing-values:${record.origin.topic}`, problem });
+    return { ...operation, lacks: undefined };
   }
 
   /** Throws unless every outcome is about the document itself. */
@@ -149,16 +189,20 @@ class ElasticsearchWriter implements SinkWriter {
     return outcomes;
   }
 
-  /** Topics whose names differ only in case would overwrite each other's documents. */
-  #refuseSharedIndex(records: readonly SinkRecord[]): void {
-    const { options } = this.#context;
+  /** Topics whose names differ only in case can overwrite each other's documents. */
+  #checkSharedIndex(records: readonly SinkRecord[]): void {
+    const { options, flags } = this.#context;
     if (!options["index.name"].includes("${topic}")) return;
     const keyed = records.filter((record) => record.key !== null && !ignoresKey(record, options));
     for (const topic of new Set(keyed.map((record) => record.topic)).intersection(this.#topics)) {
       const twin = [...this.#topics].find((it) => it !== topic && it.toLowerCase() === topic.toLowerCase());
-      if (twin === undefined) continue;
-      const remedy = "give each a connector with its own index.name, or set index.name to one index for both";
-      throw new ConfigError(`the topics ${twin} and ${topic} have the same index; ${remedy}`, "index.name");
+      const index = topic.toLowerCase();
+      if (twin === undefined || this.#shared.has(index)) continue;
+      this.#shared.add(index);
+      const problem =
+        `The topics ${twin} and ${topic} have the same index, so equal keys overwrite each other. Give ` +
+        "each a connector with its own index.name, or set index.name to one index for both.";
+      flags.raise({ id: `shared-index:${index}`, problem });
     }
   }
 
@@ -175,7 +219,10 @@ class ElasticsearchWriter implements SinkWriter {
       }
     }
     try {
-      return operationOf(record, options, this.#isPlaceholder);
+      const operation = operationOf(record, options, this.#isPlaceholder);
+      return operation.lacks !== undefined && operation.action === "index"
+        ? this.#incomplete(operation)
+        : operation;
     } catch (error) {
       if (!(error instanceof DataError)) throw error;
       if (options["drop.invalid.message"]) warn(`dropped a record of ${record.topic}: ${error.message}`);
@@ -188,26 +235,29 @@ class ElasticsearchWriter implements SinkWriter {
    * Returns the last operation on each document whose version was too low, with the version that it needs.
    */
   async #write(bulk: readonly Operation[]): Promise<Operation[]> {
-    const { options, reject, warn } = this.#context;
+    const { options, reject, warn, flags } = this.#context;
     const outcomes = await this.#outcomesOf(bulk);
     const outdated = new Map<string, Operation>();
     // A replayed update finds no document if the deletion that follows it was written too.
-    const missing = new Map<string, Operation>();
+    const missing = new Map<string, Operation[]>();
+    const moved: Operation[] = [];
     for (const [at, outcome] of outcomes.entries()) {
       const operation = bulk[at]!;
       const name = `${operation.index}/${operation.id}`;
       if (outcome.kind === "stored") for (const unsettled of [outdated, missing]) unsettled.delete(name);
-      else if (outcome.kind === "missing") missing.set(name, operation);
-      else if (outcome.kind === "outdated") outdated.set(name, { ...operation, version: outcome.current });
+      else if (outcome.kind === "missing") missing.set(name, [...(missing.get(name) ?? []), operation]);
+      else if (outcome.kind === "taken") moved.push(this.#moved(operation));
+      else if (outcome.kind === "misplaced") {
+        const problem = `${operation.index} is an index, because no data stream template matches it.`;
+        flags.raise({ id: `no-data-stream:${operation.index}`, problem });
+      } else if (outcome.kind === "outdated") outdated.set(name, { ...operation, version: outcome.current });
       else if (options["behavior.on.malformed.documents"] === "fail")
         await reject(operation.record, outcome.reason);
       else if (options["behavior.on.malformed.documents"] === "warn")
         warn(`skipped ${operation.record.id}: ${outcome.reason}`);
     }
-    const [lacking] = missing.values();
-    if (lacking !== undefined)
-      throw missingDocumentError(lacking, `add the document ${lacking.index}/${lacking.id}`);
-    return [...outdated.values()];
+    const again = [...[...missing.values()].flat().map((it) => this.#incomplete(it)), ...moved];
+    return [...outdated.values(), ...(again.length === 0 ? [] : await this.#write(again))];
   }
 
   async #confirmOwnership(operations: readonly Operation[]): Promise<void> {
@@ -253,13 +303,16 @@ export const elasticsearchSink: Sink = sink({
   options: elasticsearchOptions,
   async check({ options, signal }): Promise<Problems> {
     try {
+      dataStreamOf(options);
       const servers = serversOf(options, signal);
       const response = await Promise.any(
         servers.map((server) => send({ ...server, timeoutMs: checkTimeoutMs })),
       );
       // 403 is fine: writing does not need the privilege to read the root.
-      return response.status === 401 ? { "connection.username": failureText(response) } : {};
+      const login = options["connection.api.key"] ? "connection.api.key" : "connection.username";
+      return response.status === 401 ? { [login]: failureText(response) } : {};
     } catch (error) {
+      if (error instanceof ConfigError) return { [error.option!]: error.message };
       return { "connection.url": fullMessage(error instanceof AggregateError ? error.errors[0] : error) };
     }
   },
