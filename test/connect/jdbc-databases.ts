@@ -2,6 +2,7 @@
 import { afterAll, beforeAll } from "vitest";
 import type { SourceOffset, SourceRecord } from "../../connect/connector.ts";
 import { jdbcSource } from "../../connect/connectors/jdbc/source/jdbc-source.ts";
+import { unstoredFlags } from "../../connect/flags.ts";
 import { configTexts, requireOptions } from "../../connect/options.ts";
 import type { TestDatabase } from "./servers/database-server.ts";
 import { databaseKinds as allKinds, type Databases } from "./servers/databases.ts";
@@ -41,10 +42,13 @@ export function useServer<T extends AsyncDisposable>(start: () => Promise<T>): (
 /** Polls the first table of a configuration as the user `reader`, and keeps the offset between polls. */
 export class Poller {
   offset: SourceOffset = {};
+  /** The index of the source partition to read. */
+  partition = 0;
   stalled: string | null = null;
   /** Runs while the poll is suspended. */
   afterBatch: () => Promise<void> = async () => {};
   readonly warnings = new Set<string>();
+  readonly flags = unstoredFlags((problem) => this.warnings.add(problem));
   readonly rejections: string[] = [];
   readonly stopping = new AbortController();
   readonly #context;
@@ -72,8 +76,9 @@ export class Poller {
     let count = 0;
     for await (const batch of jdbcSource.definition.read({
       ...this.#context,
+      flags: this.flags,
       offset: this.offset,
-      partition: (await this.partitions())[0]!,
+      partition: (await this.partitions()).at(this.partition)!,
       stalled: (reason: string | null) => {
         this.stalled = reason;
       },

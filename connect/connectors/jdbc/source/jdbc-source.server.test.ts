@@ -73,7 +73,19 @@ function testIds(create: Create): void {
     expect(await poller.ids()).toEqual([1]);
     expect([...poller.warnings].join()).toContain("is null or invalid");
     const query = new Poller(db, { ...byId, query: "SELECT * FROM t" });
-    await expect(query.ids()).rejects.toThrow("validate.non.null=false");
+    expect([await query.ids(), ...query.flags.ids]).toEqual([[1], "null-position:the query"]);
+    const strict = new Poller(db, { ...byId, query: "SELECT * FROM t", "validate.non.null": true });
+    await expect(strict.ids()).rejects.toThrow("validate.non.null=false");
+    await db.sql("UPDATE t SET id = 2 WHERE id IS NULL");
+    expect([await query.ids(), ...query.flags.ids]).toEqual([[2]]);
+  });
+
+  it("holds back a table that lacks its column, until it has it", async () => {
+    await using db = await create("CREATE TABLE t (nr INT PRIMARY KEY); INSERT INTO t VALUES (1)");
+    const poller = new Poller(db, byId);
+    expect([await poller.ids(), ...poller.flags.ids]).toEqual([[], expect.stringMatching(/^held-table:/)]);
+    await db.sql("ALTER TABLE t RENAME COLUMN nr TO id");
+    expect([await poller.ids(), ...poller.flags.ids]).toEqual([[1]]);
   });
 
   it("names what is wrong before the connector starts", async () => {
@@ -110,20 +122,20 @@ function testReplacedTables(create: Create, name: string): void {
   const insert = (notes: string): string =>
     `INSERT INTO t (note) VALUES ${[...notes].map((note) => `('${note}')`).join()}`;
 
-  it("stops when the ids restart, also once they have passed the offset, until it is altered", async () => {
+  it("flags restarted ids, also once they have passed the offset, until it is altered", async () => {
     await using db = await create(`${table}; ${insert("abc")}`);
     const poller = new Poller(db, byId);
     expect(await poller.ids()).toEqual([1, 2, 3]);
     const empty = { PostgreSQL: "TRUNCATE t RESTART IDENTITY", SQLite: "DELETE FROM t" }[name];
     await db.sql(`${empty ?? "TRUNCATE t"}; ${insert("d")}`);
-    await poller.ids().catch(() => {});
+    await poller.ids();
     await db.sql(insert("efg"));
-    await expect(poller.ids()).rejects.toThrow("the offset 3 would skip rows");
+    expect([await poller.ids(), ...poller.flags.ids]).toEqual([[4], expect.stringMatching(/^reused-ids:/)]);
     poller.offset = { incrementing: 0 };
-    expect(await poller.ids()).toEqual([1, 2, 3, 4]);
+    expect([await poller.ids(), ...poller.flags.ids]).toEqual([[1, 2, 3, 4]]);
   });
 
-  it("stops when a longer table replaces it", async () => {
+  it("flags a longer table that replaces it", async () => {
     await using db = await create(`${table}; ${insert("ab")}`);
     const poller = new Poller(db, byId);
     await poller.ids();
@@ -132,20 +144,19 @@ function testReplacedTables(create: Create, name: string): void {
     const outcome = async (): Promise<string> => {
       await db.sql(`DROP TABLE t; ${table}; ${insert("xyz")}`);
       poller.offset = offset;
-      return await poller.ids().then(String, String);
+      await poller.ids();
+      return [...poller.warnings].join();
     };
     await untilEqual(async () => (await outcome()).includes("has been replaced"), true);
   });
 
-  it("names the offset that continues a table that was rebuilt just after an update", async () => {
+  it("continues a table that was rebuilt just after an update", async () => {
     await using db = await create(`${table}; ${insert("ab")}`);
     const poller = new Poller(db, byId);
     await poller.ids();
     const table_mark = String(poller.offset.table_mark).replace(/^\S+/, "earlier");
     poller.offset = { ...poller.offset, table_mark };
     await db.sql(`UPDATE t SET note = 'changed'; ${insert("c")}`);
-    await expect(poller.ids()).rejects.toThrow("2 if the table was only rebuilt");
-    poller.offset = { incrementing: 2 };
     expect(await poller.ids()).toEqual([3]);
   });
 
@@ -279,23 +290,26 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
     });
 
     if (name === "PostgreSQL") {
-      it("stops when a second table of the same name appears, until the names are qualified", async () => {
+      it("flags a second table of the same name, until the names are qualified", async () => {
         await using db = await create("CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (1)");
         const poller = new Poller(db, { ...byId, "table.whitelist": "t" });
         expect(await poller.ids()).toEqual([1]);
         await db.sql(`CREATE SCHEMA old; CREATE TABLE old.t (id INT PRIMARY KEY);
           GRANT USAGE ON SCHEMA old TO reader; GRANT SELECT ON old.t TO reader`);
-        await expect(poller.ids()).rejects.toThrow("SCHEMA.TABLE");
-        expect(await new Poller(db, byId).check()).toHaveProperty(["table.whitelist"]);
+        poller.partition = -1;
+        await poller.ids();
+        expect([(await poller.partitions()).length, poller.flags.ids.size]).toEqual([3, 1]);
         for (const more of [{ "table.whitelist": "public.t,old.t" }, { "schema.pattern": "%" }]) {
           expect(await new Poller(db, { ...byId, ...more }).partitions()).toHaveLength(2);
         }
+        await db.sql("DROP TABLE old.t");
+        expect([await poller.ids(), poller.flags.ids.size]).toEqual([[], 0]);
       });
 
       it.for([
         ["America/Lima", "TIMESTAMPTZ", "TIMESTAMP"],
         ["Asia/Tokyo", "TIMESTAMP", "TIMESTAMPTZ"],
-      ] as const)("asks for db.timezone in %s when a %s becomes a %s", async ([zone, from, to]) => {
+      ] as const)("skips no row in %s when a %s becomes a %s", async ([zone, from, to]) => {
         const inZone = (sql: string): string => `SET timezone = '${zone}'; ${sql}`;
         await using db = await create(inZone(timed(from, ["2020-01-17 09:00"])));
         await db.sql(`ALTER DATABASE ${db.name} SET timezone = '${zone}'`);
@@ -305,9 +319,9 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
         await db.sql(
           inZone(`ALTER TABLE t ALTER at TYPE ${to}; INSERT INTO t VALUES (2, '2020-01-17 09:01')`),
         );
-        await expect(guessing.ids()).rejects.toThrow("Set db.timezone");
         expect(await told.ids()).toEqual([2]);
         told.offset = guessing.offset;
+        expect([await guessing.ids(), guessing.flags.ids.size]).toEqual([[1, 2], 1]);
         expect([await told.ids(), await told.ids()]).toEqual([[2], []]);
       });
 
@@ -368,12 +382,13 @@ for (const [name, kind] of Object.entries(databaseKinds)) {
       await using db = await create(timed("INTEGER", ["1579248000"]));
       expect(await new Poller(db, byTime).ids()).toEqual([1]);
       const delayed = new Poller(db, { ...byTime, "timestamp.delay.interval.ms": 5 });
-      await expect(delayed.ids()).rejects.toThrow("holds 1579248000,");
+      expect([await delayed.ids(), ...delayed.flags.ids]).toEqual([[], "held-table:t"]);
       const query = "SELECT id, datetime(at, 'unixepoch') AS at FROM t";
       expect(await new Poller(db, { ...byTime, query, "timestamp.initial": 1e12 }).ids()).toEqual([1]);
       for (const at of ["unixepoch() + 3600", "1579248000000000"]) {
         await db.sql(`UPDATE t SET at = ${at}`);
-        await expect(new Poller(db, byTime).ids()).rejects.toThrow("milliseconds");
+        const held = new Poller(db, byTime);
+        expect([await held.ids(), ...held.flags.ids]).toEqual([[], "held-table:t"]);
       }
     });
 

@@ -26,6 +26,9 @@ interface Caller {
   readonly warn?: (message: string) => void;
 }
 
+/** The id of a flag. A source partition of its own raises it, so that other polls list no tables. */
+const sharedTopic = "shared-topic:schema.pattern";
+
 async function sourceOf(connection: Database): Promise<SourceDatabase> {
   if (connection instanceof PostgresDatabase) return postgresSource(connection);
   if (!(connection instanceof MysqlDatabase)) return sqliteSource(connection as SqliteDatabase);
@@ -104,8 +107,7 @@ async function check(caller: Caller): Promise<Problems> {
   await using opened = await open(caller);
   const { database } = opened;
   const all = isQuery ? [] : await database.tables();
-  const { tables, missing, ambiguity } = selectTables(all, options);
-  if (ambiguity !== null) return { "table.whitelist": ambiguity };
+  const { tables, missing } = selectTables(all, options);
   if (missing.length > 0) return { "table.whitelist": missingText(missing, all) };
   for (const table of isQuery ? [null] : tables) {
     try {
@@ -129,8 +131,8 @@ async function partitions(caller: Caller): Promise<SourcePartition[]> {
     throw databaseError(database.connection, error);
   });
   const { tables, missing, ambiguity } = selectTables(all, caller.options);
-  if (ambiguity !== null) return [{ refused: ambiguity }];
-  const found = tables.map((table) => ({ protocol: "1", table: tableText(table) }));
+  const found: SourcePartition[] = tables.map((table) => ({ protocol: "1", table: tableText(table) }));
+  if (ambiguity !== null) found.push({ flag: sharedTopic });
   const absent = `the table ${missing.join(", ")} does not exist, or is hidden from the user`;
   if (missing.length > 0) return [...found, { waiting: absent }];
   if (found.length > 0) return found;
@@ -166,19 +168,32 @@ export const jdbcSource: Source = source<typeof sourceOptions, TableOffset>({
     };
   },
   async *read(context) {
-    const { options, partition } = context;
-    if (typeof partition.refused === "string") throw new ConfigError(partition.refused, "table.whitelist");
+    const { options, partition, flags } = context;
     if (typeof partition.waiting === "string") return context.stalled(partition.waiting);
     await using opened = await open(context);
     const { database } = opened;
+    const name = String(partition.table ?? "query");
     try {
+      if (partition.flag === sharedTopic || flags.ids.has(sharedTopic)) {
+        const { ambiguity: problem } = selectTables(await database.tables(), options);
+        if (problem === null) flags.clear(sharedTopic);
+        else flags.raise({ id: sharedTopic, problem, set: ["schema.pattern", "%"] });
+        if (partition.flag === sharedTopic) return;
+      }
       const table = typeof partition.table === "string" ? await tableNamed(database, partition.table) : null;
       const plan = await planFor(database, table, options);
       using waiter = new CommitWaiter(context, plan.name, options["late.commit.timeout.ms"]);
       const reader = new TableReader(database, plan, context, waiter);
       yield* options.mode === "bulk" ? reader.allRows() : reader.newRows();
+      flags.clear(`held-table:${name}`);
     } catch (error) {
-      if (!context.signal.aborted) throw databaseError(database.connection, error);
+      if (context.signal.aborted) return;
+      if (!(error instanceof ConfigError)) throw databaseError(database.connection, error);
+      if (error.option === "errors.stop.on.flag") throw error;
+      if (error.option === "validate.non.null" && options[error.option]) throw error;
+      // The columns do not fit the options. The offset stays, so the next poll tries again.
+      const problem = `Polling of ${name} is suspended: ${error.message.replace(/\.?$/, ".")}`;
+      flags.raise({ id: `held-table:${name}`, problem });
     }
   },
 });

@@ -81,7 +81,7 @@ export class ReadPlan {
     }
     this.idColumn = options.mode.includes("incrementing") ? this.#findIdColumn(options) : null;
     this.timeColumns = options.mode.includes("timestamp") ? this.#findTimeColumns(database, options) : [];
-    if (options["validate.non.null"] && table !== null) this.#refuseNullable();
+    if (options["validate.non.null"] !== false && table !== null) this.#refuseNullable();
     this.#id = this.idColumn === null ? null : `q.${quoteName(this.#dialect, this.idColumn.name)}`;
     const times = this.timeColumns.map((column) => database.timeExpression(column)!);
     this.#time = times.length > 1 ? `COALESCE(${times.join(", ")})` : (times[0] ?? null);

@@ -75,8 +75,9 @@ export const sourceOptions = {
     null,
   ),
   "validate.non.null": flag(
-    "Reject nullable incrementing and timestamp columns. With false, rows with a null there are left out.",
-    true,
+    "For a nullable incrementing or timestamp column: stop (true), or leave out rows with a null (false). " +
+      "If unset, the table is flagged.",
+    null,
   ),
   "key.columns": list("The columns that form the record's key. By default, records have no key.", []),
   "numeric.mapping": oneOf("Whether to map decimals to integers and floats.", numericMappings, "none"),

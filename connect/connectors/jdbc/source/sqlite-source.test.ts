@@ -46,7 +46,7 @@ async function poll(file: string, more: object, offset: SourceOffset = {}) {
   return { count: (await polled.poll()).length, offset: polled.offset, warnings: [...polled.warnings] };
 }
 
-test("a file with other rows stops the task, but a later copy does not", async () => {
+test("a file with other rows is flagged, but a later copy is not", async () => {
   const file = join(temporaryFolder(), "a.db");
   publish(file, "abc");
   const first = await poll(file, {});
@@ -54,7 +54,9 @@ test("a file with other rows stops the task, but a later copy does not", async (
   const { count, offset } = await poll(file, {}, first.offset);
   expect(count).toBe(1);
   publish(file, "vwxyz");
-  await expect(poll(file, {}, offset)).rejects.toThrow("has been replaced");
+  const options = { "connection.url": `jdbc:sqlite:${file}`, mode: "incrementing", "topic.prefix": "db" };
+  const { warnings } = await tryOut(jdbcSource, { options, offset });
+  expect(warnings).toEqual([expect.stringContaining("has been replaced")]);
 });
 
 test("an edited query continues with a warning", async () => {

@@ -46,11 +46,11 @@ export interface Selection {
   readonly tables: readonly Table[];
   /** The names in `table.whitelist` that match no table, or only tables that other options rule out. */
   readonly missing: readonly string[];
-  /** Why the tables must not be read, if some share a name. */
+  /** The problem for a flag, if tables share a name. */
   readonly ambiguity: string | null;
 }
 
-/** Tables of one name share a topic, which is allowed only if qualified names or a pattern select them. */
+/** Tables of one name share a topic, which is intended only if qualified names or a pattern select them. */
 function sameNameProblem(tables: readonly Table[], options: SourceOptions): Table[] {
   const whitelist = options["table.whitelist"];
   if (options["schema.pattern"] || options["table.include.list"].length > 0) return [];
@@ -86,8 +86,8 @@ export function selectTables(all: readonly Table[], options: SourceOptions): Sel
   const found = tables.filter((table) => !isShadowed(table));
   const sameName = sameNameProblem(found, options);
   const ambiguity =
-    `the tables ${sameName.slice(0, 10).map(tableText).join(", ")} have the same name as another. List ` +
-    "those to read in table.whitelist as SCHEMA.TABLE, or set schema.pattern.";
+    `The tables ${sameName.slice(0, 10).map(tableText).join(", ")} share a name, and therefore a topic. ` +
+    "Unless you want that, list those to read in table.whitelist as SCHEMA.TABLE.";
   return {
     tables: found,
     ambiguity: sameName.length > 0 ? ambiguity : null,

@@ -4,14 +4,14 @@
 // as after ALTER TABLE or a restore, and neither do changed rows. Both together look like another table.
 // A SQLite file is often replaced by a later copy, so it counts as new only if its oldest row differs too.
 import { crc32 } from "node:zlib";
-import { ConfigError } from "../../../errors.ts";
+import type { Flags } from "../../../flags.ts";
 import type { RawRow } from "../database.ts";
 import type { TableOffset } from "./positions.ts";
 import type { ReadPlan } from "./read-plan.ts";
 import type { SourceDatabase } from "./source-database.ts";
 
-/** Replaces the mark, so that the task stays stopped when the new ids have passed the offset. */
-export const restartedMark = "restarted";
+/** The mark of a flagged table that has no rows. An offset without any mark has been altered. */
+const restartedMark = "restarted";
 
 /** Widening a decimal or a timestamp adds zeros to its fraction. */
 function textOf(raw: unknown): string {
@@ -30,11 +30,12 @@ export const queryMarkOf = ({ relation }: ReadPlan): number | undefined =>
 const isSameRow = (one: readonly string[], other: readonly string[]): boolean =>
   one.every((hash) => other.includes(hash)) || other.every((hash) => one.includes(hash));
 
-/** The mark for this poll's offsets, or undefined for a view or a query. Throws ConfigError. */
+/** The mark for this poll's offsets, or undefined for a view or a query. */
 export async function markOf(
   database: SourceDatabase,
   plan: ReadPlan,
   { incrementing, table_mark: stored }: TableOffset,
+  flags: Flags,
 ): Promise<string | undefined> {
   const { table } = plan.relation;
   const origin = table === null ? null : await database.origin(table, plan.idColumn!.name);
@@ -45,6 +46,8 @@ export async function markOf(
   const { id: highest } = plan.positionOf(top!);
   const [oldest] = origin.inode === undefined || highest === null ? [] : await rows(null, highest, 1);
   const file = oldest === undefined ? [] : [origin.inode!, hashesOf(oldest).join(".")];
+  const flagId = `reused-ids:${plan.name}`;
+  let isReused = false;
   if (incrementing != null) {
     const last = BigInt(incrementing);
     const [place = origin.storage, id = "", ...marked] = stored?.split(" ") ?? [];
@@ -56,17 +59,19 @@ export async function markOf(
       !(await rows(BigInt(id) - 2n, BigInt(id), Math.max(plan.pageSize, 2))).some((row) =>
         marked.some((hashes) => isSameRow(hashesOf(row), hashes.split("."))),
       );
-    if (stored === restartedMark || ((storage !== origin.storage || isOtherFile) && (await isReplaced()))) {
-      throw new ConfigError(
-        `It seems that ${plan.name} has been replaced, or its ids have restarted, so the offset ${last} ` +
-          'would skip rows. Stop the connector, and set the offset to {"incrementing": ID}, with the id ' +
-          `after which to read: ${last} if the table was only rebuilt after its newest rows changed.`,
-      );
-    }
     const isBelow = highest === null || highest < last;
-    if (isBelow && origin.nextId !== null && origin.nextId <= last) return restartedMark;
+    isReused = stored === restartedMark || (isBelow && origin.nextId !== null && origin.nextId <= last);
+    isReused ||= (storage !== origin.storage || isOtherFile) && (await isReplaced());
   }
+  if (isReused) {
+    const problem =
+      `It seems that ${plan.name} has been replaced, or its ids have restarted, so new rows with ids up to ` +
+      `${incrementing} are skipped. To read them, stop the connector and set the table's offset to ` +
+      '{"incrementing": 0}. If the table was only updated and rebuilt, nothing is missing.';
+    flags.raise({ id: flagId, problem });
+  } else if (stored === undefined) flags.clear(flagId);
   const newest = highest === null ? [] : await rows(highest - 2n, highest, 2);
   const marks = newest.map((row) => hashesOf(row).join("."));
-  return marks.length === 0 ? stored : [[origin.storage, ...file].join("@"), highest, ...marks].join(" ");
+  if (marks.length === 0) return isReused ? restartedMark : stored;
+  return [[origin.storage, ...file].join("@"), highest, ...marks].join(" ");
 }

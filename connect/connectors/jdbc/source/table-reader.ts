@@ -5,6 +5,7 @@
 // that are open at that moment, and only then reads up to that position. The columns can change at any
 // time, so each page is read in a transaction that checks them first.
 import type { SourceContext, SourceRecord } from "../../../connector.ts";
+import { stop } from "../../../data/raise.ts";
 import { ConfigError, DataError } from "../../../errors.ts";
 import type { RawRow } from "../database.ts";
 import type { TimeZone } from "../time-zone.ts";
@@ -23,10 +24,13 @@ import {
 import { ReadPlan, type TimeLimits } from "./read-plan.ts";
 import type { DatabaseTime, Scope, SourceDatabase } from "./source-database.ts";
 import type { SourceOptions } from "./source-options.ts";
-import { markOf, queryMarkOf, restartedMark } from "./table-mark.ts";
+import { markOf, queryMarkOf } from "./table-mark.ts";
 
 type Records = readonly SourceRecord<TableOffset>[];
-type Context = Pick<SourceContext<SourceOptions, TableOffset>, "options" | "offset" | "warn" | "reject">;
+type Context = Pick<
+  SourceContext<SourceOptions, TableOffset>,
+  "options" | "offset" | "warn" | "reject" | "flags"
+>;
 
 /** Up to this many rows with the same position are emitted together, so that no stop comes between them. */
 const groupMax = 100_000;
@@ -83,7 +87,7 @@ export class TableReader {
     const plan = this.#plan;
     const { connection } = this.#database;
     const time = plan.timeColumns.length === 0 ? null : await timeOf(this.#database);
-    const { offset, warn } = this.#context;
+    const { offset, warn, flags } = this.#context;
     if (time?.isSetBack && this.#isZoneUnknown(time)) {
       return warn(`${plan.name} is not read while the server's clocks are set back. Set db.timezone.`);
     }
@@ -94,9 +98,8 @@ export class TableReader {
       );
     }
     await this.#checkPositions();
-    if (time === null) this.#mark = await markOf(this.#database, plan, offset);
+    if (time === null) this.#mark = await markOf(this.#database, plan, offset, flags);
     const { start, isDerived } = await this.#start(time);
-    if (this.#mark === restartedMark) return yield [{ offset: this.#offsetAt(start) }];
     if (isDerived) yield [{ offset: this.#offsetAt(start) }];
     const [row] = await connection.rawRows(plan.top(start, time === null ? null : this.#timeLimits(time)));
     const top = plan.positionOf(row!);
@@ -143,7 +146,7 @@ export class TableReader {
     return { start: { time: this.#zone?.toWallClock(instant) ?? instant, id: null }, isDerived: false };
   }
 
-  /** The offset's position after the column has gained or lost its zone. Throws ConfigError. */
+  /** The offset's position after the column has gained or lost its zone. */
   #converted({ zoneOffset }: DatabaseTime): Position {
     const [{ time, id }] = positionsOf(this.#context.offset, null);
     const zone = this.#context.options["db.timezone"];
@@ -151,11 +154,12 @@ export class TableReader {
     if (zone !== null)
       return { time: this.#holdsInstants ? zone.toInstant(time) : zone.toWallClock(time), id };
     if (this.#holdsInstants ? zoneOffset <= 0n : zoneOffset >= 0n) return { time, id };
-    throw new ConfigError(
+    const problem =
       `The timestamp column of ${this.#plan.name} has ${this.#holdsInstants ? "gained" : "lost"} its time ` +
-        "zone, so the offset may skip rows. Set db.timezone to the zone in which its times were converted.",
-      "db.timezone",
-    );
+      "zone. Without db.timezone the offset is unclear, so the rows of its last hours are read again.";
+    this.#context.flags.raise({ id: `repeated-rows:${this.#plan.name}`, problem });
+    // The extra hour covers daylight saving time, which may have applied at the offset.
+    return { time: time - (this.#holdsInstants ? zoneOffset : -zoneOffset) - 3_600n * second, id };
   }
 
   /** Many writers leave out the fraction of a second, whatever the column could hold. */
@@ -200,26 +204,25 @@ export class TableReader {
     return 1_000 + marginMs + Math.max(0, missingMs);
   }
 
-  /** Throws ConfigError if a row's id or timestamp does not say when to read it. */
+  /** Reports rows whose id or timestamp does not say when to read them. Throws ConfigError. */
   async #checkPositions(): Promise<void> {
     const plan = this.#plan;
-    const { options } = this.#context;
+    const { options, flags } = this.#context;
     const first = async (sql: string | null): Promise<RawRow | undefined> =>
       sql === null ? undefined : (await this.#database.connection.rawRows(sql))[0];
-    if (await first(plan.unpositioned())) {
-      const problem = `${plan.name} has rows whose id or timestamp is null or invalid.`;
-      if (options["validate.non.null"]) {
-        throw new ConfigError(`${problem} Correct them, or set validate.non.null=false to leave them out.`);
-      }
-      this.#context.warn(`${problem} They are not read.`);
-    }
+    const id = `null-position:${plan.name}`;
+    const option = "validate.non.null";
+    const problem = `Rows of ${plan.name} whose id or timestamp is null or invalid are not read.`;
+    if (!(await first(plan.unpositioned()))) flags.clear(id);
+    else if (options[option] === false) this.#context.warn(problem);
+    else (options[option] ? stop : flags.raise.bind(flags))({ id, problem, set: [option, "false"] });
     const initial = options["timestamp.initial"] ?? options["timestamp.initial.ms"] ?? 0;
     const usesClock = initial !== 0 || options["timestamp.delay.interval.ms"] > 0;
     const wrong = await first(plan.timeColumns.length === 0 ? null : plan.wrongUnit(usesClock));
     if (wrong === undefined) return;
     throw new ConfigError(
-      `The timestamp column of ${plan.name} holds ${wrong[0]}, which does not look like milliseconds since ` +
-        "1970. Set query, or name a view, that converts it, as with datetime(COLUMN, 'unixepoch').",
+      "its timestamp column holds numbers that do not look like milliseconds since 1970. " +
+        "Set query, or name a view, that converts it, as with datetime(COLUMN, 'unixepoch').",
     );
   }
 
