@@ -2,6 +2,7 @@
 import { afterAll, afterEach, beforeAll, beforeEach } from "vitest";
 import type { SinkWriter } from "../../connect/connector.ts";
 import { jdbcSink } from "../../connect/connectors/jdbc/jdbc-sink.ts";
+import { type Flag, unstoredFlags } from "../../connect/flags.ts";
 import { configTexts, requireOptions } from "../../connect/options.ts";
 import type { SinkRecord } from "../../connect/record.ts";
 import type { TestDatabase } from "./servers/database-server.ts";
@@ -13,6 +14,8 @@ export interface Outcome {
   /** The reasons, by offset. */
   readonly rejected: Record<number, string>;
   readonly warnings: string[];
+  /** Those that are raised now. */
+  readonly flags: () => Flag[];
 }
 
 export interface OpenSink extends Outcome, AsyncDisposable {
@@ -67,12 +70,15 @@ export class SinkFixture {
   async open(options: Options = {}, onReject?: () => Promise<void>): Promise<OpenSink> {
     const rejected: Record<number, string> = {};
     const warnings: string[] = [];
+    const raised = new Map<string, Flag>();
+    const flags = unstoredFlags((_problem, flag) => raised.set(flag.id, flag));
     const writer = await jdbcSink.definition.open!({
       options: requireOptions(
         jdbcSink.options,
         configTexts({ ...this.db.configFor("writer"), "constraint.wait.ms": 0, ...options }),
       ),
       connector: "sink",
+      flags,
       originalValue: ({ value }: SinkRecord) => value,
       stalled: () => {},
       feeds: async () => [],
@@ -87,6 +93,7 @@ export class SinkFixture {
       writer,
       rejected,
       warnings,
+      flags: () => [...flags.ids].map((id) => raised.get(id)!),
       [Symbol.asyncDispose]: async () => await writer[Symbol.asyncDispose]!(),
     };
   }
@@ -94,7 +101,16 @@ export class SinkFixture {
   async write(options: Options, records: readonly Partial<SinkRecord>[]): Promise<Outcome> {
     await using sink = await this.open(options);
     await sink.writer.write(recordsOf(records));
+    await sink.writer.tick!();
     return sink;
+  }
+
+  /** Writes the records, and returns the text of the flags. */
+  async problems(options: Options, records: readonly Partial<SinkRecord>[]): Promise<string> {
+    return (await this.write(options, records))
+      .flags()
+      .map(({ problem }) => problem)
+      .join(" ");
   }
 
   /** Each row as its values joined with `|`. */

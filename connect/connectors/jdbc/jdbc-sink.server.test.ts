@@ -211,12 +211,13 @@ function badRecords(sink: SinkFixture): void {
   });
 }
 
-/** The write must fail in a way that restarts the task, and must not reject the record. */
-async function expectFailure(sink: SinkFixture, message: RegExp, options = {}): Promise<void> {
-  await using open = await sink.open(options);
-  const writing = open.writer.write(recordsOf(valuesOf({ n: 1 }, { n: 2 })));
-  await expect(writing).rejects.toMatchObject({ name: "Error", message: expect.stringMatching(message) });
-  expect(open.rejected).toEqual({});
+/** The records must be held back with a flag, and not rejected. */
+async function expectHeld(sink: SinkFixture, message: RegExp, options = {}): Promise<void> {
+  const { flags, rejected } = await sink.write(options, valuesOf({ n: 1 }, { n: 2 }));
+  expect([flags(), rejected]).toEqual([
+    [expect.objectContaining({ problem: expect.stringMatching(message) })],
+    {},
+  ]);
 }
 
 function destination(sink: SinkFixture): void {
@@ -227,36 +228,38 @@ function destination(sink: SinkFixture): void {
          CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()`
       : `CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW BEGIN ${body}; END`;
 
-  it("fails for a missing table or column, without blaming the record", async () => {
-    await expectFailure(sink, /the table t does not exist.*auto\.create/);
+  it("holds back for a missing table or column, without blaming the record", async () => {
+    await expectHeld(sink, /the table t does not exist.*auto\.create/);
     await sink.db.sql("CREATE TABLE t (m INT)");
-    await expectFailure(sink, /the table t has no column "n"; it has "m"; .*auto\.evolve/);
+    await expectHeld(sink, /the table t has no column "n"; it has "m"; .*auto\.evolve/);
   });
 
-  it("fails for a trigger's error, without blaming the record", async () => {
+  it("holds back for a trigger's error, without blaming the record", async () => {
     const raise = {
       postgresql: "RAISE 'closed' USING errcode = '23514', constraint = 'c'",
       mysql: "SIGNAL SQLSTATE '23000' SET MESSAGE_TEXT = 'closed'",
       sqlite: "SELECT RAISE(ABORT, 'closed by a constraint')",
     };
     await sink.db.sql(`CREATE TABLE t (n INT); ${trigger(raise[dialect])}`);
-    await expectFailure(sink, /closed/);
+    await expectHeld(sink, /closed/);
   });
 
-  it("fails if a trigger breaks another table's constraint", async () => {
+  it("holds back if a trigger breaks another table's constraint", async () => {
     await sink.db.sql(`CREATE TABLE t (n INT); CREATE TABLE audit (who INT NOT NULL);
       ${trigger("INSERT INTO audit VALUES (NULL)")}`);
-    await expectFailure(sink, /who/);
+    await expectHeld(sink, /who/);
   });
 
-  it("fails if the database has run out of ids", async () => {
+  it("holds back if the database has run out of ids", async () => {
     const full = {
-      postgresql: "(id SERIAL PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)",
+      postgresql: "(id SERIAL PRIMARY KEY, n INT); INSERT INTO t SELECT generate_series(1, 99)",
       mysql: "(id TINYINT AUTO_INCREMENT PRIMARY KEY, n INT); INSERT INTO t VALUES (127, 0)",
       sqlite: "(id INTEGER PRIMARY KEY AUTOINCREMENT, n INT); INSERT INTO t VALUES (9223372036854775807, 0)",
     };
     await sink.db.sql(`CREATE TABLE t ${full[dialect]}`);
-    await expectFailure(sink, /cannot write to the table t/);
+    // SQLite ends the whole transaction, as for a full disk.
+    if (dialect === "sqlite") await expect(sink.write({}, valuesOf({ n: 1 }))).rejects.toThrow("is full");
+    else await expectHeld(sink, /cannot write to the table t/);
   });
 }
 
@@ -273,16 +276,16 @@ function serverFailures(sink: SinkFixture): void {
     for (const id of await sink.rows(query)) await sink.db.sql(`KILL ${id}`);
   };
 
-  it("fails for a missing privilege, a missing partition and a read-only database", async () => {
+  it("holds back for a missing privilege, a missing partition and a read-only database", async () => {
     await sink.db.sql(
       `CREATE TABLE t (n INT) PARTITION BY LIST (n) ${isPostgres ? "" : "(PARTITION p VALUES IN (9))"}`,
     );
-    await expectFailure(sink, /denied/, sink.db.configFor("reader"));
-    await expectFailure(sink, /no partition/);
+    await expectHeld(sink, /denied/, sink.db.configFor("reader"));
+    await expectHeld(sink, /no partition/);
     const readOnly = `ALTER DATABASE ${sink.db.name} SET default_transaction_read_only = on`;
     await sink.db.sql(isPostgres ? readOnly : "SET GLOBAL read_only = 1");
     try {
-      await expectFailure(sink, /read-only/);
+      await expectHeld(sink, /read-only/);
     } finally {
       if (!isPostgres) await sink.db.sql("SET GLOBAL read_only = 0");
     }
@@ -331,21 +334,19 @@ function serverFailures(sink: SinkFixture): void {
 
   it("writes each row of a table without transactions once, and refuses it for exactly.once", async () => {
     await sink.db.sql("CREATE TABLE t (n INT PRIMARY KEY) ENGINE = MyISAM");
-    await expectFailure(sink, /exactly\.once needs transactions/, exactlyOnce);
+    await expectHeld(sink, /exactly\.once needs transactions/, exactlyOnce);
     const { rejected } = await sink.write({}, valuesOf({ n: 1 }, { n: 1 }, { n: 2 }));
     expect([Object.keys(rejected), await sink.rows()]).toEqual([["1"], ["1", "2"]]);
   });
 
-  it("fails for a full table, and for a record beyond max_allowed_packet", async () => {
+  it("fails for a full table without transactions, and holds back a record beyond max_allowed_packet", async () => {
     await sink.db.sql(`SET max_heap_table_size = 16384;
       CREATE TABLE t (n INT, pad VARCHAR(9000)) ENGINE = MEMORY; CREATE TABLE big (doc LONGBLOB)`);
     await using open = await sink.open();
     const many = recordsOf(Array.from({ length: 200 }, (_, n) => ({ value: { n } })));
     await expect(open.writer.write(many)).rejects.toThrow("is full");
     const doc = Buffer.alloc(Number(await sink.rows("SELECT @@max_allowed_packet")) / 2);
-    await expect(open.writer.write(recordsOf([{ topic: "big", value: { doc } }]))).rejects.toThrow(
-      "max_allowed_packet",
-    );
+    expect(await sink.problems({}, [{ topic: "big", value: { doc } }])).toContain("max_allowed_packet");
     expect(open.rejected).toEqual({});
   });
 }
@@ -396,7 +397,7 @@ function tables(sink: SinkFixture): void {
     const records = [{ topic: `other.${schema}.t`, value: { n: 1 } }];
     const prefixed = { ...creating, "table.name.format": "copy_${topic}" };
     await sink.write(creating, records);
-    await expect(sink.write(prefixed, records)).rejects.toMatchObject({ option: "table.name.format" });
+    expect(await sink.problems(prefixed, records)).toContain("has three parts");
     await sink.write({ ...prefixed, "table.name.normalize": true }, records);
     expect(await sink.rows(`SELECT n FROM t UNION ALL SELECT n FROM copy_other_${schema}_t`)).toEqual([
       "1",
@@ -405,15 +406,15 @@ function tables(sink: SinkFixture): void {
   });
 
   if (dialect === "postgresql") {
-    it("stops for a name that matches two tables", async () => {
+    it("flags a name that matches two tables", async () => {
       await sink.db.sql(`CREATE SCHEMA writer AUTHORIZATION writer; CREATE TABLE writer.t (n INT);
         CREATE TABLE t (n INT); CREATE TABLE "T" (n INT); GRANT ALL ON writer.t TO writer`);
-      const write = (options: object) => sink.write({ ...options }, valuesOf({ n: 1 }));
-      await expect(write({})).rejects.toThrow("matches public.t and writer.t");
+      const write = (options: object) => sink.problems({ ...options }, valuesOf({ n: 1 }));
+      expect(await write({})).toContain("matches public.t and writer.t");
       const upper = { "table.name.format": "public.T" };
-      await expect(write({ ...upper, "quote.sql.identifiers": "never" })).rejects.toThrow("matches public.");
-      await write(upper);
-      expect(await sink.rows('SELECT n FROM "T"')).toEqual(["1"]);
+      expect(await write({ ...upper, "quote.sql.identifiers": "never" })).toContain("matches public.");
+      expect(await write(upper)).toBe("");
+      expect(await sink.rows('SELECT n FROM "T" UNION ALL SELECT n FROM writer.t')).toEqual(["1", "1", "1"]);
     });
   }
 
@@ -438,7 +439,7 @@ function tables(sink: SinkFixture): void {
     if (dialect === "postgresql") expect(await sink.rows()).toEqual(["1|2", "null|3"]);
     else expect([rejected, await sink.rows()]).toEqual([{ 0: containing('"n" and "N"') }, ["3"]]);
     if (dialect === "sqlite") return;
-    await expect(sink.write(creating, valuesOf({ ["x".repeat(65)]: 1 }))).rejects.toThrow(
+    expect(await sink.problems(creating, valuesOf({ ["x".repeat(65)]: 1 }))).toContain(
       "the name is too long",
     );
   });
@@ -522,10 +523,12 @@ function changeEvents(sink: SinkFixture): void {
       const plain = { ...upsert, "insert.mode": mode };
       const lenient = { ...plain, "unavailable.value.on.insert": "omit" };
       const records = [{ key: 1, value: { body: placeholder, title: "a" } }];
-      await expect(sink.write(plain, records)).rejects.toThrow(/"body".*REPLICA IDENTITY FULL.*=omit/);
-      await expect(sink.write(lenient, [{ key: 1, value: { title: placeholder } }])).rejects.toThrow(
-        "nullable",
-      );
+      const strict = { ...plain, "unavailable.value.on.insert": "fail" };
+      await expect(sink.write(strict, records)).rejects.toThrow(/"body".*REPLICA IDENTITY FULL.*=omit/);
+      expect(await sink.problems(lenient, [{ key: 1, value: { title: placeholder } }])).toContain("nullable");
+      expect(await sink.problems(plain, records)).toMatch(/"body".*REPLICA IDENTITY FULL/);
+      expect(await sink.rows()).toEqual(mode === "insert" ? ["1|null|a"] : []);
+      await sink.db.sql("DELETE FROM t");
       const { rejected, warnings } = await sink.write(lenient, records);
       expect([rejected, warnings, await sink.rows()]).toEqual([{}, [containing('"body"')], ["1|null|a"]]);
     },

@@ -11,6 +11,7 @@ import { connectionOptions } from "./connection-options.ts";
 import type { Database } from "./database.ts";
 import { parseJdbcUrl } from "./jdbc-url.ts";
 import { type OpenOptions, openDatabase } from "./open-database.ts";
+import { TableProblem } from "./sink/held-partitions.ts";
 import { changeOf } from "./sink/row-change.ts";
 import { type SinkSettings, sinkOptions, sinkSettings } from "./sink/sink-options.ts";
 import { JdbcSinkWriter } from "./sink/sink-writer.ts";
@@ -41,7 +42,7 @@ function explanation(record: SinkRecord, settings: SinkSettings): string {
     );
     return `${verbs[change.operation]} ${change.table}${fields.length > 0 ? ": " : ""}${fields.join(", ")}`;
   } catch (error) {
-    if (error instanceof ConfigError) return `stop: ${error.message}`;
+    if (error instanceof TableProblem) return `hold back ${record.id}: ${error.message}`;
     if (!(error instanceof DataError)) throw error;
     return `reject ${record.id}: ${error.message}`;
   }

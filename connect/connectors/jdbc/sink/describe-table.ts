@@ -17,6 +17,7 @@ function columnOf(row: DatabaseRow, type: ColumnType, isBinaryText: boolean): Ta
     name: String(row.name),
     declared: String(row.declared),
     type,
+    collation: row.collated == null ? null : String(row.collated),
     isNullable: isSet(row.nullable),
     hasDefault: isSet(row.defaulted) || isSet(row.counted),
     isAutoIncrement: isSet(row.counted),
@@ -49,6 +50,7 @@ const postgresColumns = `
     is_array::int, typdelim::text AS delimiter, (NOT attnotnull)::int AS nullable,
     atthasdef::int AS defaulted, (attidentity <> '')::int AS counted, (attgenerated <> '')::int AS computed,
     (typname IN ('text', 'varchar', 'bpchar') AND collisdeterministic)::int AS is_binary,
+    collnamespace::regnamespace || '.' || quote_ident(nullif(collname, 'default')) AS collated,
     EXISTS (SELECT FROM pg_constraint WHERE conrelid = attrelid AND confrelid = attrelid)::int AS is_recursive
   FROM types JOIN pg_type t ON t.oid = id
     JOIN pg_attribute a ON attrelid = to_regclass($1) AND a.attnum = types.attnum

@@ -17,6 +17,7 @@ it.each([
       zone: null,
       unit: null,
       binaryText: "auto",
+      onGuess() {},
     });
   for (const value of ["1e999999999", "-1e-999999999"]) expect(() => encode(value)).toThrow(DataError);
   for (const value of ["0e999999999", "0e-999999999"]) expect(Number(encode(value))).toBe(0);
@@ -25,6 +26,6 @@ it.each([
 
 it.each(["AOE=", Buffer.from([0, 225])])("reads a VariableScaleDecimal without its schema: %j", (value) => {
   const data = { value: { scale: 2, value }, schema: null };
-  const place = { dialect: "postgresql", zone: null, unit: null, binaryText: "auto" } as const;
+  const place = { dialect: "postgresql", zone: null, unit: null, binaryText: "auto", onGuess() {} } as const;
   expect(encodeValue(data, columnTypeOf("postgresql", "numeric"), place)).toBe("2.25");
 });

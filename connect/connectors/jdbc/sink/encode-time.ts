@@ -18,7 +18,8 @@ import {
   temporalType,
 } from "../../../data/logical-types.ts";
 import { type Data, kindOf } from "../../../data/schema.ts";
-import { ConfigError, DataError } from "../../../errors.ts";
+import { likelyUnit } from "../../../data/unix-unit.ts";
+import { DataError } from "../../../errors.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import type { TimeZone } from "../time-zone.ts";
 import type { TemporalColumnType } from "./column-type.ts";
@@ -30,6 +31,8 @@ export interface Encoding {
   /** Nanoseconds per unit of a plain number, if the options name one. */
   readonly unit: bigint | null;
   readonly binaryText: "auto" | "base64" | "utf8";
+  /** Called for an ambiguous value, with its likeliest unit or encoding. */
+  readonly onGuess: (option: "time.units" | "binary.text.encoding", likely: string) => void;
 }
 
 /** Nanoseconds since 1970, either in UTC or on a wall clock of no particular zone. */
@@ -38,6 +41,7 @@ interface Moment {
   readonly isInstant: boolean;
 }
 
+const milliNanos = 1_000_000n;
 const yearOne = parseTimestamp("0001-01-01");
 const yearTenThousand = parseTimestamp("+10000-01-01");
 /** The day of 9999-12-31. */
@@ -101,25 +105,14 @@ function specialText(
 }
 
 /** Nanoseconds of a number that has no logical type. */
-function plainNanos(value: unknown, expected: string, unit: bigint | null): bigint {
+function plainNanos(value: unknown, expected: string, unit: bigint): bigint {
   if (typeof value !== "bigint" && !Number.isSafeInteger(value)) {
     throw new DataError(`expected ${expected}, found ${typeof value === "number" ? value : kindOf(value)}`);
   }
-  if (unit !== null) return BigInt(value as number) * unit;
-  const units = "days, seconds, milliseconds, microseconds or nanoseconds";
-  throw new ConfigError(
-    `is a number without a unit; add FIELD:UNIT to time.units, with ${units}`,
-    "time.units",
-  );
+  return BigInt(value as number) * unit;
 }
 
-/** JSON has dates as days and timestamps as milliseconds. Null if another unit would make sense too. */
-function jsonUnit(count: number, { kind }: TemporalColumnType): bigint | null {
-  if (canOnlyBeMillis(count)) return 1_000_000n;
-  return kind === "date" && Math.abs(count) <= lastDay ? dayNanos : null;
-}
-
-function momentOf({ value, schema }: Data, type: TemporalColumnType, { unit }: Encoding): Moment {
+function momentOf({ value, schema }: Data, type: TemporalColumnType, { unit, onGuess }: Encoding): Moment {
   if (typeof value === "string")
     return { nanos: parseTimestamp(value), isInstant: offsetAfterTime.test(value) };
   const kind = temporalType(schema)?.kind;
@@ -128,8 +121,15 @@ function momentOf({ value, schema }: Data, type: TemporalColumnType, { unit }: E
   if (nanos !== null) {
     return { nanos, isInstant: kind === undefined || (kind === "timestamp" && isHeldInDate(schema!)) };
   }
-  const known = unit ?? jsonUnit(Number(value), type);
-  return { nanos: plainNanos(value, `a ${type.kind}`, known), isInstant: known !== dayNanos };
+  // JSON has dates as days, and timestamps as milliseconds.
+  const count = Number(value);
+  const known = unit ?? (type.kind === "date" && Math.abs(count) <= lastDay ? dayNanos : null);
+  const plain = plainNanos(value, `a ${type.kind}`, known ?? milliNanos);
+  if (known === null && count !== 0 && !canOnlyBeMillis(count)) {
+    onGuess("time.units", likelyUnit(count));
+    if (plain < yearOne || plain >= yearTenThousand) throw new DataError("it is outside the years 1 to 9999");
+  }
+  return { nanos: plain, isInstant: known !== dayNanos };
 }
 
 function checkDigits(text: string, { digits }: TemporalColumnType): string {
@@ -139,21 +139,29 @@ function checkDigits(text: string, { digits }: TemporalColumnType): string {
 }
 
 /** Nanoseconds of a time or duration. */
-function elapsedOf({ value, schema }: Data, unit: bigint | null): bigint {
+function elapsedOf({ value, schema }: Data, type: TemporalColumnType, { unit, onGuess }: Encoding): bigint {
   const kind = temporalType(schema)?.kind;
   if (kind === "date" || kind === "timestamp") throw new DataError(`expected a time, found a ${kind}`);
-  const nanos = temporalNanos(value, schema) ?? plainNanos(value, "a time", unit);
+  const nanos = temporalNanos(value, schema) ?? plainNanos(value, "a time", unit ?? milliNanos);
+  if (unit === null && kind === undefined && !(value instanceof Date) && nanos !== 0n) {
+    // Kafka's Time counts the milliseconds of a day, and Debezium's types count microseconds.
+    const isTimeOfDay = type.kind === "time" && nanos > 0n && nanos <= dayNanos;
+    if (!isTimeOfDay || nanos <= dayNanos / 1_000n)
+      onGuess("time.units", isTimeOfDay ? "milliseconds" : "microseconds");
+    if (!isTimeOfDay) throw new DataError("it is not a time of day");
+  }
   if (value instanceof Date && (nanos < 0n || nanos > dayNanos)) {
     throw new DataError(`${value.toISOString()} would lose its date`);
   }
   return nanos;
 }
 
-function encodeTime(data: Data, type: TemporalColumnType, { dialect, zone, unit }: Encoding): string {
+function encodeTime(data: Data, type: TemporalColumnType, encoding: Encoding): string {
+  const { dialect, zone } = encoding;
   const { value } = data;
   const isText = typeof value === "string";
   const offset = isText ? (offsetAfterTime.exec(value)?.[1] ?? "") : "";
-  const nanos = isText ? parseTime(value.replace(offsetAfterTime, "")) : elapsedOf(data, unit);
+  const nanos = isText ? parseTime(value.replace(offsetAfterTime, "")) : elapsedOf(data, type, encoding);
   const text = formatTime(nanos);
   if (!type.isZoned && offset !== "" && (/[1-9]/.test(offset) || toWallClock(0n, zone) !== 0n)) {
     throw new DataError(`${text}${offset} would lose its time zone`);
@@ -169,9 +177,9 @@ const isoInterval =
 const sqlInterval =
   /^(?:([+-]?\d+) years? ?)?(?:([+-]?\d+) mons? ?)?(?:([+-]?\d+) days? ?)?(?:[+-]?(\d+):(\d\d):([\d.]+))?$/;
 
-function encodeInterval(data: Data, type: TemporalColumnType, { unit }: Encoding): string {
+function encodeInterval(data: Data, type: TemporalColumnType, encoding: Encoding): string {
   const { value } = data;
-  const text = typeof value === "string" ? value : formatTime(elapsedOf(data, unit));
+  const text = typeof value === "string" ? value : formatTime(elapsedOf(data, type, encoding));
   const kept = intervalFields.indexOf(type.lastField ?? "second") + 1;
   if (kept < intervalFields.length) {
     const fields = (isoInterval.exec(text) ?? sqlInterval.exec(text))?.slice(1);

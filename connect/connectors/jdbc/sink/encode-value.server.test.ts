@@ -21,7 +21,7 @@ function values(sink: SinkFixture): void {
       .map((column, at) => `CAST(${column} AS ${dialect === "mysql" ? "CHAR" : "TEXT"}) AS c${at}`)
       .join(", ");
 
-  it("reads plain JSON in JSON's own units, and stops for a value that may have another", async () => {
+  it("reads plain JSON in JSON's own units, and flags a value that may have another", async () => {
     await sink.db.sql(`CREATE TABLE t (${types}, amount DECIMAL(10, 2))`);
     const value = {
       day: 19_787,
@@ -32,14 +32,20 @@ function values(sink: SinkFixture): void {
       amount: 1.25,
     };
     const unclear = [
-      ...[{ day: 1_709_596_800 }, { at: 1_709_640_000 }, { at: 1_709_640_000_123_000 }, { clock: 45_000 }],
-      ...[{ raw: "plain text" }, { raw: "00ff00ff00ff00ff" }],
-    ];
-    for (const fields of unclear) {
-      const stop = { name: "ConfigError", message: containing(`the field "${Object.keys(fields)}"`) };
-      await expect(sink.write({}, valuesOf(fields))).rejects.toMatchObject(stop);
+      [{ day: 1_709_596_800 }, "day:seconds", 0],
+      [{ at: 1_709_640_000 }, "at:seconds", 1],
+      [{ at: 1_709_640_000_123_000 }, "at:microseconds", 0],
+      [{ clock: 45_000 }, "clock:milliseconds", 1],
+      [{ clock: 45_000_000_000 }, "clock:microseconds", 0],
+      [{ raw: "plain text" }, "utf8", 0],
+      [{ raw: "00ff00ff00ff00ff" }, "base64", 1],
+    ] as const;
+    for (const [fields, setting, written] of unclear) {
+      const { flags } = await sink.write({}, valuesOf(fields));
+      expect([flags().map(({ set }) => set?.[1]), (await sink.rows()).length]).toEqual([[setting], written]);
+      await sink.db.sql("DELETE FROM t");
     }
-    expect((await sink.write({ "time.units": "clock:milliseconds" }, valuesOf(value))).rejected).toEqual({});
+    expect(await sink.problems({}, valuesOf(value))).toBe("");
     const hex = dialect === "postgresql" ? "upper(encode(raw, 'hex'))" : "hex(raw)";
     expect(await sink.rows(`SELECT ${texts("day", "at", "clock", hex, "doc", "amount")} FROM t`)).toEqual([
       '2024-03-05|2024-03-05 12:00:00.123|12:30:00.001|00FF|{"a": 1}|1.25',

@@ -4,7 +4,7 @@ import { jsonFormText } from "../../../data/json-form.ts";
 import { parseJson } from "../../../data/json-text.ts";
 import { bitsText, debezium, decimalOf, temporalType } from "../../../data/logical-types.ts";
 import { base64, type Data, Decimal, isObject, kindOf, type Schema } from "../../../data/schema.ts";
-import { ConfigError, DataError } from "../../../errors.ts";
+import { DataError } from "../../../errors.ts";
 import { type ColumnType, type DynamicType, integerType, type TemporalColumnType } from "./column-type.ts";
 import { encodeDecimal, encodeFloat, encodeInteger, encodeSqliteNumber } from "./encode-number.ts";
 import { type Encoding, encodeTemporal, temporalAsText } from "./encode-time.ts";
@@ -162,7 +162,11 @@ function encodeHstore(data: Data, encoding: Encoding): string {
 
 type Binary = TypeOf<"bytes" | "bits">;
 
-function bytesOf({ value, schema }: Data, encoding: Encoding["binaryText"]): Uint8Array {
+function bytesOf(
+  { value, schema }: Data,
+  encoding: Encoding["binaryText"],
+  onGuess?: Encoding["onGuess"],
+): Uint8Array {
   if (value instanceof Uint8Array) return value;
   if (typeof value !== "string") throw new DataError(`expected bytes, found ${kindOf(value)}`);
   // PostgreSQL's own literal for bytes.
@@ -175,16 +179,14 @@ function bytesOf({ value, schema }: Data, encoding: Encoding["binaryText"]): Uin
   const isBase64 = base64(bytes) === value;
   // A run of A's is base64 for zero bytes.
   const isHex = /^([\da-f]{16,}|[\dA-F]{16,})$/.test(value) && !value.includes("AAAAAAAA");
-  if (encoding === "auto" && schema === null && (!isBase64 || isHex)) {
-    const option = "binary.text.encoding";
-    throw new ConfigError(`is text in an unknown encoding; set ${option} to base64 or utf8`, option);
-  }
+  if (encoding === "auto" && (!isBase64 || isHex))
+    onGuess?.("binary.text.encoding", isBase64 ? "base64" : "utf8");
   if (!isBase64) throw new DataError(`${quoted(value)} is not base64`);
   return bytes;
 }
 
-function encodeBytes(data: Data, { length, isFixed }: Binary, { binaryText }: Encoding): Uint8Array {
-  const bytes = bytesOf(data, binaryText);
+function encodeBytes(data: Data, { length, isFixed }: Binary, { binaryText, onGuess }: Encoding): Uint8Array {
+  const bytes = bytesOf(data, binaryText, onGuess);
   // MySQL would pad a short value with zeros.
   if (length !== null && (isFixed ? bytes.length !== length : bytes.length > length)) {
     throw new DataError(`the value has ${bytes.length} bytes`);

@@ -86,6 +86,7 @@ export class HeldRows {
   #partitions = new Map<string, SinkRecord[]>();
   #queues = new Map<string, Conflict>();
   #lastOfKey: Map<string, Row> | null = null;
+  #written: Set<string> | null = null;
 
   get records(): SinkRecord[] {
     return [...this.#held.keys()];
@@ -97,7 +98,14 @@ export class HeldRows {
 
   /** Whether a row waits to be inserted into the table, or updated in it. */
   writesTo(table: string): boolean {
-    return this.#held.values().some(({ row }) => bareName(row.table.name) === table && isWrite(row));
+    this.#written ??= new Set(
+      this.#held.values().flatMap(({ row }) => (isWrite(row) ? [bareName(row.table.name)] : [])),
+    );
+    return this.#written.has(table);
+  }
+
+  some(test: (row: Row, conflict: Conflict) => unknown): boolean {
+    return this.#held.values().some(({ row, conflict }) => test(row, conflict));
   }
 
   /** Whether the last held row with the key of this delete writes it again. */
@@ -130,6 +138,7 @@ export class HeldRows {
         this.#held.set(record, { row, queue: queueOf(row), conflict: blocked.get(row)!, sinceMs, triedMs });
     }
     this.#lastOfKey = null;
+    this.#written = null;
     this.#partitions = Map.groupBy(this.#held.keys(), ({ origin }) => partitionQueue(origin));
     this.#queues = new Map([...this.#held.values()].map(({ queue, conflict }) => [queue, conflict]));
   }

@@ -2,8 +2,11 @@
 import { quoted } from "../../../../base/quoted.ts";
 import { decimalOf } from "../../../data/logical-types.ts";
 import { type Data, isObject, kindOf, type Schema } from "../../../data/schema.ts";
-import { ConfigError, DataError } from "../../../errors.ts";
+import { DataError } from "../../../errors.ts";
+import type { Flag } from "../../../flags.ts";
 import type { SinkRecord } from "../../../record.ts";
+import { deletesFollow } from "../../../transforms/debezium.ts";
+import { TableProblem } from "./held-partitions.ts";
 import type { SinkSettings } from "./sink-options.ts";
 
 export interface RowChange {
@@ -19,12 +22,13 @@ export interface RowChange {
 export interface NoChange {
   readonly operation: "skip";
   readonly warning?: string;
+  readonly flag?: Flag;
 }
 
 const kafkaColumns = ["__connect_topic", "__connect_partition", "__connect_offset"];
 const kafkaSchemas: readonly Schema[] = [{ type: "string" }, { type: "int32" }, { type: "int64" }];
 
-/** Throws DataError for a bad record. */
+/** Throws DataError for a bad record, and TableProblem if its key does not fit the options. */
 export function changeOf(record: SinkRecord, settings: SinkSettings): RowChange | NoChange {
   const { value, valueSchema } = record;
   const table = settings.tableOf(record.topic);
@@ -50,6 +54,11 @@ function isChangeEvent({ value, valueSchema }: SinkRecord): boolean {
   return isObject(value.source) && ("after" in value || "before" in value || "tm".includes(value.op));
 }
 
+/** Whether the record is a change event or its row. A database has accepted its values. */
+export function isCaptured(record: SinkRecord): boolean {
+  return isChangeEvent(record) || record.valueSchema?.name?.endsWith(".Value") === true;
+}
+
 const skippedDelete: NoChange = {
   operation: "skip",
   warning: "Deleted rows stay in the table, because delete.enabled is false.",
@@ -66,9 +75,18 @@ function unwrap(record: SinkRecord, format: string, settings: SinkSettings): Row
   });
   if (op === "d") return settings["delete.enabled"] ? deleteOf(record, table, settings) : skippedDelete;
   if (op === "t") {
+    // Unlike the truncate, each delete is in order with the other records of its key.
+    if (settings["delete.enabled"] && deletesFollow(record)) return { operation: "skip" };
     if (settings["truncate.enabled"])
       return { record, table, operation: "truncate", fields: new Map(), keys: [] };
-    return { operation: "skip", warning: `${table} was not truncated, because truncate.enabled is false.` };
+    const warning = `${table} keeps the rows that its source has truncated, because truncate.enabled is off.`;
+    if (settings["truncate.enabled"] === false || !settings["delete.enabled"])
+      return { operation: "skip", warning };
+    const flag = {
+      id: `truncate:${record.origin.topic}`,
+      problem: `The table ${warning} Delete them there.`,
+    };
+    return { operation: "skip", flag };
   }
   if (op !== "c" && op !== "r" && op !== "u") {
     throw new DataError(`the change event has the unknown operation ${quoted(String(op))}`);
@@ -124,26 +142,37 @@ function keyOf(record: SinkRecord, row: Map<string, Data>, settings: SinkSetting
       return new Map(names.map((name, at) => [name, { value: values[at], schema: kafkaSchemas[at]! }]));
     }
     case "record_key":
-      return pickKey("key", recordKeyOf(record, keyFields), settings);
+      return pickKey(record, "key", recordKeyOf(record, keyFields), settings);
     case "record_header":
-      return pickKey("headers", new Map(record.headers.map((header) => [header.key, header])), settings);
+      return pickKey(
+        record,
+        "headers",
+        new Map(record.headers.map((header) => [header.key, header])),
+        settings,
+      );
     case "record_value": {
       const isKey = (name: string): boolean => keyFields.length > 0 || settings.includes(record.topic, name);
-      return pickKey("value", new Map([...row].filter(([name]) => isKey(name))), settings);
+      return pickKey(record, "value", new Map([...row].filter(([name]) => isKey(name))), settings);
     }
   }
 }
 
-function recordKeyOf({ key, keySchema }: SinkRecord, keyFields: readonly string[]): Map<string, Data> {
-  if (key === null || key === undefined) throw new DataError("the key is null, but pk.mode is record_key");
+const keyError = (record: SinkRecord, message: string): Error =>
+  isCaptured(record) ? new TableProblem("unwritable", message, { record }) : new DataError(message);
+
+function recordKeyOf(record: SinkRecord, keyFields: readonly string[]): Map<string, Data> {
+  const { key, keySchema } = record;
+  if (key === null || key === undefined) throw keyError(record, "the key is null, but pk.mode is record_key");
   const data = { value: key, schema: keySchema };
   const fields = fieldsOf(data);
   if (fields !== null) return fields;
   if (keyFields.length === 1) return new Map([[keyFields[0]!, data]]);
-  throw new ConfigError(`the key is ${kindOf(key)}, so pk.fields must name exactly one column`, "pk.fields");
+  const message = `the key is ${kindOf(key)}, so pk.fields must name exactly one column`;
+  throw new TableProblem("unwritable", message, { record });
 }
 
 function pickKey(
+  record: SinkRecord,
   part: string,
   fields: Map<string, Data>,
   { keyFields, mode }: SinkSettings,
@@ -152,7 +181,7 @@ function pickKey(
   for (const name of keyFields.length > 0 ? keyFields : fields.keys()) {
     const data = fields.get(name);
     if (data === undefined)
-      throw new DataError(`the field ${quoted(name)} of pk.fields is not in the ${part}`);
+      throw keyError(record, `the field ${quoted(name)} of pk.fields is not in the ${part}`);
     // A null matches no row, so each upsert would add another.
     if (data.value === null && (mode !== "insert" || part === "key")) {
       throw new DataError(`the key field ${quoted(name)} is null`);

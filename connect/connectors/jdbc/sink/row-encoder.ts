@@ -1,10 +1,14 @@
 // Matches the fields of changes with a table's columns, and encodes them.
 import { quoted } from "../../../../base/quoted.ts";
 import type { Data } from "../../../data/schema.ts";
-import { ConfigError, DataError } from "../../../errors.ts";
+import { DataError, orElse } from "../../../errors.ts";
+import type { Flag, Flags } from "../../../flags.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { tableText } from "../sql.ts";
+import type { ColumnType } from "./column-type.ts";
+import type { Encoding } from "./encode-time.ts";
 import { encodeValue, type Parameter } from "./encode-value.ts";
+import { TableProblem } from "./held-partitions.ts";
 import type { RowChange } from "./row-change.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import type { TargetColumn, TargetTable } from "./target-table.ts";
@@ -33,6 +37,23 @@ export function unavailableText({ record }: RowChange, column: TargetColumn, tab
   );
 }
 
+interface Cell {
+  readonly table: TargetTable;
+  readonly column: TargetColumn;
+  readonly data: Data;
+  readonly fits: (type: ColumnType) => boolean;
+}
+
+/** A value that its column cannot hold, although a wider one might. */
+export class Misfit extends DataError {
+  readonly cell: Cell;
+
+  constructor(cell: Cell, reason: string) {
+    super(`${columnText(cell.column, cell.table)} cannot hold the value: ${reason}`);
+    this.cell = cell;
+  }
+}
+
 export class RowEncoder {
   readonly table: TargetTable;
   readonly #dialect: Dialect;
@@ -55,8 +76,8 @@ export class RowEncoder {
     return this.#columns.get(field) ?? (ignoresCase ? this.#columns.get(field.toLowerCase()) : undefined);
   }
 
-  /** Skips fields that have no column. Throws DataError. */
-  encode(change: RowChange): Row {
+  /** Skips fields that have no column. Throws DataError or TableProblem. */
+  encode(change: RowChange, flags: Flags): Row {
     const { table } = this;
     const cells = new Map<TargetColumn, Parameter>();
     let unavailable: TargetColumn[] | null = null;
@@ -74,9 +95,11 @@ export class RowEncoder {
         if (!isKey) continue;
       }
       if (!this.#settings.isPlaceholder(data.value)) {
-        cells.set(column, this.#encodeCell(field, data, column));
+        cells.set(column, this.#encodeCell(change, field, column, flags));
       } else if (isKey) {
-        throw new Error(unavailableText(change, column, table));
+        throw new TableProblem("unwritable", unavailableText(change, column, table), {
+          record: change.record,
+        });
       } else {
         unavailable = [...(unavailable ?? []), column];
       }
@@ -84,21 +107,35 @@ export class RowEncoder {
     return { change, table, keys: change.keys.map((field) => this.columnOf(field)!), cells, unavailable };
   }
 
-  #encodeCell(field: string, data: Data, column: TargetColumn): Parameter {
+  #encodeCell({ record, fields }: RowChange, field: string, column: TargetColumn, flags: Flags): Parameter {
+    const { table } = this;
     const dialect = this.#dialect;
-    const { zone, unitOf, "binary.text.encoding": binaryText } = this.#settings;
+    const data = fields.get(field)!;
+    const { zone, unitOf, "binary.text.encoding": binaryText, "time.units": units } = this.#settings;
+    let set: Flag["set"];
+    const onGuess: Encoding["onGuess"] = (option, likely) => {
+      set = [option, option === "time.units" ? [...units, `${field}:${likely}`].join() : likely];
+    };
+    const encoding = { dialect, zone, unit: unitOf(field), binaryText, onGuess };
     try {
       // MySQL can store the current time in place of null.
       const refusesNull = dialect === "mysql" && column.type.kind === "timestamp" && !column.isNullable;
       if (data.value === null && refusesNull) throw new DataError("it cannot be null");
-      return encodeValue(data, column.type, { dialect, zone, unit: unitOf(field), binaryText });
+      const encoded = encodeValue(data, column.type, encoding);
+      if (set === undefined) return encoded;
+      const guess = set[0] === "time.units" ? "numbers as milliseconds" : "hexadecimal digits as base64";
+      const problem = `The sink reads ${guess} for ${columnText(column, table)}, which may be wrong.`;
+      flags.raise({ id: `guessed-value:${tableText(table.name)}.${column.name}`, problem, set });
+      return encoded;
     } catch (error) {
-      if (error instanceof ConfigError) {
-        const subject = `the field ${quoted(field)} for ${columnText(column, this.table)}`;
-        throw new ConfigError(`${subject} ${error.message.replace("FIELD", () => field)}`, error.option);
-      }
       if (!(error instanceof DataError)) throw error;
-      throw new DataError(`${columnText(column, this.table)} cannot hold the value: ${error.message}`);
+      if (set !== undefined) {
+        const message = `the values for ${columnText(column, table)} are ambiguous without ${set[0]}`;
+        throw new TableProblem("unwritable", message, { record, column: column.name, set });
+      }
+      const fits = (type: ColumnType): boolean =>
+        orElse(() => encodeValue(data, type, encoding), null) !== null;
+      throw new Misfit({ table, column, data, fits }, error.message);
     }
   }
 }

@@ -1,13 +1,16 @@
 // Writes encoded rows through one connection, and finds the ones that the database refuses.
 import { quoted } from "../../../../base/quoted.ts";
-import { ConfigError, DataError, fullMessage, isTransient } from "../../../errors.ts";
+import type { SinkContext } from "../../../connector.ts";
+import { DataError, fullMessage, isTransient } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";
-import { mysqlLiteral, tableText } from "../sql.ts";
+import { mysqlLiteral, quoteName, quoteTable, tableText } from "../sql.ts";
 import { type ForeignKey, foreignKeysOf, hasChildren, withChildren } from "./foreign-keys.ts";
+import { TableProblem } from "./held-partitions.ts";
 import { type Blocked, bareName, Cascade, Conflict, supersede } from "./held-rows.ts";
+import { isCaptured } from "./row-change.ts";
 import { columnText, type Row, unavailableText } from "./row-encoder.ts";
-import { rowFaultOf } from "./row-faults.ts";
+import { type RowFault, rowFaultOf } from "./row-faults.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import {
   deleteStatement,
@@ -19,7 +22,8 @@ import {
   upsertStatement,
   upsertsNatively,
 } from "./statements.ts";
-import type { TargetTable } from "./target-table.ts";
+import type { TargetColumn, TargetTable } from "./target-table.ts";
+import { alterStatement } from "./widen-column.ts";
 
 const statementBytesMax = 16 * 2 ** 20;
 
@@ -31,15 +35,14 @@ const mysqlSession = `SET SESSION lock_wait_timeout = 50, SESSION sql_mode =
 const postgresSession = `SELECT set_config(name, '50s', false) FROM pg_settings
   WHERE name IN ('lock_timeout', 'idle_in_transaction_session_timeout') AND setting = '0'`;
 
-export const withoutKey =
-  "Drop the foreign key, restart the task, and add the key again once it has caught up";
+export const withoutKey = "Drop the foreign key, and add it again once the sink has caught up";
 
 /** How to treat the rows that the database refuses. */
 export interface Sorting {
   readonly queueOf: (row: Row) => string;
   /** Whether a row has waited long enough for its conflict to end. */
   readonly isExpired: (row: Row, conflict: Conflict) => boolean;
-  /** Called before an expired delete cascades. Throws if it must not. */
+  /** Called before an expired delete cascades. */
   readonly onCascade: (row: Row, cascade: Cascade) => void;
   readonly reject: (row: Row, reason: string) => Promise<void>;
 }
@@ -56,32 +59,43 @@ function cascadeOf(table: TargetTable, { child }: ForeignKey): Cascade {
   return new Cascade(new Error(message), [bareName(child)]);
 }
 
+/** The server's message may quote the value. */
+const reasonOf = (cause: unknown): string =>
+  JSON.stringify(fullMessage(cause).slice(0, 400)).slice(1, -1).replaceAll('\\"', '"');
+
 export class RowWriter {
   readonly database: Database;
   readonly #settings: SinkSettings;
-  readonly #warn: (message: string) => void;
+  readonly #context: SinkContext;
   readonly #awaitsChildren: (record: SinkRecord, child: string) => boolean;
   readonly #foreignKeys = new WeakMap<TargetTable, readonly ForeignKey[]>();
   #packetMax = Number.POSITIVE_INFINITY;
+  /** As GRANT spells it. */
+  #user = "";
 
   constructor(
     database: Database,
     settings: SinkSettings,
-    warn: (message: string) => void,
+    context: SinkContext,
     awaitsChildren: (record: SinkRecord, child: string) => boolean,
   ) {
     this.#awaitsChildren = awaitsChildren;
     this.database = database;
     this.#settings = settings;
-    this.#warn = warn;
+    this.#context = context;
   }
 
   async setUpSession(): Promise<void> {
     const { database } = this;
-    if (database.dialect === "postgresql") await database.query(postgresSession);
-    if (database.dialect !== "mysql") return;
-    await database.query(mysqlSession);
-    this.#packetMax = Number((await database.query("SELECT @@max_allowed_packet AS size"))[0]!.size);
+    if (database.dialect === "sqlite") return;
+    const isMysql = database.dialect === "mysql";
+    await database.query(isMysql ? mysqlSession : postgresSession);
+    const [row] = await database.query(
+      `SELECT current_user AS who${isMysql ? ", @@max_allowed_packet AS size" : ""}`,
+    );
+    const parts = isMysql ? String(row!.who).split(/@(?!.*@)/) : [String(row!.who)];
+    this.#user = parts.map((part) => quoteName(database.dialect, part)).join("@");
+    this.#packetMax = Number(row!.size ?? Number.POSITIVE_INFINITY);
   }
 
   /** Throws DataError or Conflict only for a statement with a single row. */
@@ -116,7 +130,8 @@ export class RowWriter {
       const child = bareName(key.child);
       if (!key.cascades || (change.operation === "truncate" && child === bareName(table.name))) continue;
       if (!rows.some((row) => this.#awaitsChildren(row.change.record, child))) continue;
-      if (await hasChildren(this.database, key, statement)) throw cascadeOf(table, key);
+      const refuse = (cause: unknown): never => this.#refuse(rows[0]!, cause);
+      if (await hasChildren(this.database, key, statement).catch(refuse)) throw cascadeOf(table, key);
     }
     await this.#run(rows, statement);
   }
@@ -127,7 +142,7 @@ export class RowWriter {
     const key = row.keys.map(({ name }) => quoted(name)).join(", ");
     const isUpsert = row.change.operation === "upsert";
     if (isUpsert && !hasUniqueIndex(row)) {
-      this.#warn(
+      this.#context.warn(
         `${table} has no unique index on ${key}, so upserts are slow and can race with other writers.`,
       );
     }
@@ -135,7 +150,9 @@ export class RowWriter {
     if (isUpsert) return await this.#insert([row]);
     const onMissingRow = this.#settings["update.missing.row"];
     if (onMissingRow === "warn") {
-      this.#warn(`Records that match no row of ${table} are skipped. insert.mode=upsert would add them.`);
+      this.#context.warn(
+        `Records that match no row of ${table} are skipped. insert.mode=upsert would add them.`,
+      );
     }
     if (onMissingRow !== "reject") return;
     const advice = "use insert.mode=upsert to add it, or update.missing.row=ignore to skip it";
@@ -150,25 +167,70 @@ export class RowWriter {
   }
 
   async #insert(rows: readonly Row[]): Promise<void> {
-    for (const row of rows) {
-      const { change, table, unavailable } = row;
-      for (const column of unavailable ?? []) {
-        const mayOmit = column.isNullable || column.hasDefault;
-        if (!mayOmit || this.#settings["unavailable.value.on.insert"] !== "omit") {
-          const remedies = [
-            ...(change.operation === "upsert" ? ["copy the row from the source"] : []),
-            `${mayOmit ? "" : "make the column nullable and "}set unavailable.value.on.insert=omit`,
-          ];
-          const problem = unavailableText(change, column, table);
-          throw this.#ifNotDeleted(row, new Error(`${problem}. To continue, ${remedies.join(", or ")}`));
-        }
-        this.#warn(
-          `New rows lack a value in ${columnText(column, table)}, because their records have only a ` +
-            "placeholder. REPLICA IDENTITY FULL on the source table prevents this.",
-        );
-      }
-    }
+    for (const row of rows) for (const column of row.unavailable ?? []) this.#omit(row, column);
     await this.#run(rows, insertStatement(rows, this.database.dialect));
+  }
+
+  /** Throws unless a new row may lack the value for which its record has only a placeholder. */
+  #omit(row: Row, column: TargetColumn): void {
+    const { record, operation } = row.change;
+    const option = "unavailable.value.on.insert";
+    const mode = this.#settings[option];
+    const mayOmit = column.isNullable || column.hasDefault;
+    const set = [option, "omit"] as const;
+    if (!mayOmit || mode === "fail" || (mode === "auto" && operation === "upsert")) {
+      const remedies = [
+        ...(operation === "upsert" ? ["copy the row from the source"] : []),
+        `${mayOmit ? "" : "make the column nullable and "}set ${option}=omit`,
+      ];
+      const message = `${unavailableText(row.change, column, row.table)}. To continue, ${remedies.join(", or ")}`;
+      const problem = new TableProblem("unwritable", message, { record, ...(mayOmit && { set }) });
+      throw this.#ifNotDeleted(row, mode === "fail" ? new Error(message) : problem);
+    }
+    const problem =
+      `New rows lack a value in ${columnText(column, row.table)}, because their records have only a ` +
+      "placeholder. REPLICA IDENTITY FULL on the source table prevents this.";
+    if (mode === "omit") this.#context.warn(problem);
+    else this.#context.flags.raise({ id: `omitted-value:${tableText(row.table.name)}`, problem, set });
+  }
+
+  /** Throws for an error that would fail good rows too. */
+  #refuse({ table, change: { record } }: Row, cause: unknown): never {
+    if (this.isTransient(cause)) throw cause;
+    const { code, errno, where } = cause as { code?: string; errno?: number; where?: string };
+    const remedy = code === "428C9" ? "; run ALTER TABLE ... ALTER COLUMN ... SET GENERATED BY DEFAULT" : "";
+    const message = `cannot write to the table ${tableText(table.name)}: ${reasonOf(cause)}${remedy}`;
+    const isDenied = (code === "42501" && where === undefined) || errno === 1142 || errno === 1143;
+    if (!isDenied) throw new TableProblem("unwritable", message, { record });
+    const { mode, "delete.enabled": deletes, "truncate.enabled": truncates } = this.#settings;
+    const writes = { insert: "INSERT", upsert: "INSERT, UPDATE", update: "UPDATE" }[mode];
+    const privileges = `SELECT, ${writes}${deletes || truncates ? ", DELETE" : ""}`;
+    const repair = `GRANT ${privileges} ON ${quoteTable(this.database.dialect, table.name)} TO ${this.#user}`;
+    throw new TableProblem("privilege", message, { record, repair });
+  }
+
+  /** Tells a constraint that the row's source no longer has from a bad record. */
+  async #blame(row: Row, { key }: RowFault, message: string): Promise<Error> {
+    const {
+      table,
+      cells,
+      keys,
+      change: { record, operation },
+    } = row;
+    if (operation === "truncate")
+      return new TableProblem("unwritable", `${message}. ${withoutKey}`, { record });
+    if (!isCaptured(record) || operation === "delete") return new DataError(message);
+    if (key === "unique" && keys.length > 0 && !hasUniqueIndex(row)) {
+      const names = keys.map(({ name }) => quoted(name)).join(", ");
+      return new TableProblem("unwritable", `${message}. Change its primary key to ${names}`, { record });
+    }
+    const column = table.columns.find(
+      (it) => !it.isNullable && (cells.has(it) ? cells.get(it) === null : !it.hasDefault && !it.isGenerated),
+    );
+    if (key !== undefined || column === undefined || !message.includes(column.name))
+      return new DataError(message);
+    const repair = await alterStatement(this.database, table, column, null);
+    return new TableProblem("narrow-column", message, { record, column: column.name, repair });
   }
 
   /** Returns the number of rows that the statement matched. */
@@ -182,21 +244,9 @@ export class RowWriter {
     } catch (cause) {
       if (this.isTransient(cause)) throw cause;
       const fault = rows.length === 1 ? rowFaultOf(cause, database.dialect, row, statement) : null;
-      // The server's message may quote the value.
-      const reason = JSON.stringify(fullMessage(cause).slice(0, 400)).slice(1, -1).replaceAll('\\"', '"');
-      if (fault === null) {
-        const isIdentity = (cause as { code?: string }).code === "428C9";
-        const remedy = isIdentity
-          ? `; run ALTER TABLE ${table} ALTER COLUMN ... SET GENERATED BY DEFAULT`
-          : "";
-        throw new Error(`cannot write to the table ${table}: ${reason}${remedy}`, { cause });
-      }
+      if (fault === null) this.#refuse(row, cause);
       const subject = fault.column === undefined ? `the table ${table}` : columnText(fault.column, row.table);
-      // Skipping a truncation would leave all the old rows.
-      const error =
-        row.change.operation === "truncate"
-          ? new ConfigError(`cannot empty the table ${table}: ${reason}. ${withoutKey}`)
-          : new DataError(`${subject} refuses the record: ${reason}`, { cause });
+      const error = await this.#blame(row, fault, `${subject} refuses the record: ${reasonOf(cause)}`);
       if (fault.key === "foreign") throw new Conflict(error, this.#relatives(row));
       // Waiting helps only if a later update or delete can free the unique value.
       const mayFree = this.#settings.mode !== "insert" || this.#settings["delete.enabled"];
@@ -223,7 +273,8 @@ export class RowWriter {
     );
     if (size < this.#packetMax) return;
     const limit = `raise the server's max_allowed_packet, which is ${this.#packetMax}`;
-    throw new Error(`the record ${change.record.id} needs a statement of ${size} bytes; ${limit}`);
+    const { record } = change;
+    throw new TableProblem("unwritable", `the record ${record.id} needs ${size} bytes; ${limit}`, { record });
   }
 
   isTransient(error: unknown): boolean {

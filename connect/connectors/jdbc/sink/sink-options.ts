@@ -65,7 +65,7 @@ export const sinkOptions = {
   "topics.to.tables.mapping": list("Pairs of topic:table, which take precedence over table.name.format.", []),
   "allow.source.table": flag("Write even to the table that the records come from.", false),
   "auto.create": flag("Create a missing table.", false),
-  "auto.evolve": flag("Add a column for each new field.", false),
+  "auto.evolve": flag("Add a column for each new field, and widen one that a value does not fit.", false),
   "fields.whitelist": list("Write only these value fields, in addition to the key fields.", []),
   "string.output.value.column.name": text(
     "The column for a value that has no fields, such as a string.",
@@ -102,14 +102,14 @@ export const sinkOptions = {
     "always",
   ),
   "unwrap.change.events": flag("Apply Debezium change events to the table, rather than storing them.", false),
-  "truncate.enabled": flag("Empty the table when a change event reports a TRUNCATE.", false),
+  "truncate.enabled": flag("Empty the table for a TRUNCATE event. If unset, the topic is flagged.", null),
   "unavailable.value.placeholder": text(
     "Debezium's marker for an unchanged TOAST value. Updates leave such a column alone.",
     "__debezium_unavailable_value",
     low,
   ),
   "unavailable.value.on.insert": oneOf(
-    "If a new row has that marker: fail (like auto), or omit the column and warn.",
+    "If a new row has that marker: fail, or omit the column. auto flags it, and holds back an upsert.",
     ["auto", "fail", "omit"],
     "auto",
     low,

@@ -3,12 +3,14 @@
 // A record becomes a change (row-change.ts), whose fields are encoded for the table's columns
 // (row-encoder.ts) and written with few statements (statements.ts). If that fails, a second transaction looks
 // for the rows at fault (row-writer.ts, row-faults.ts). Those that only conflict with other rows are held
-// back and tried again (held-rows.ts).
+// back and tried again (held-rows.ts). A table that cannot be written holds back its partitions
+// (held-partitions.ts).
 import type { SinkContext, SinkWriter } from "../../../connector.ts";
-import { ConfigError, DataError, RetriableError } from "../../../errors.ts";
+import { DataError, fullMessage, RetriableError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";
 import { databaseError } from "../open-database.ts";
+import { HeldPartitions, TableProblem } from "./held-partitions.ts";
 import {
   type Blocked,
   bareName,
@@ -21,12 +23,13 @@ import {
 } from "./held-rows.ts";
 import { OffsetsTable } from "./offsets-table.ts";
 import { changeOf, type RowChange } from "./row-change.ts";
-import type { Row, RowEncoder } from "./row-encoder.ts";
+import { Misfit, type Row, type RowEncoder } from "./row-encoder.ts";
 import { sqliteForeignKey } from "./row-faults.ts";
 import { RowWriter, type Sorting, withoutKey } from "./row-writer.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import { checkNotFed, checkNotSource } from "./source-table.ts";
 import { missingFields, setUpTable } from "./table-setup.ts";
+import { widenColumn } from "./widen-column.ts";
 
 /** How long a table's description is trusted, as long as all records fit it. */
 const descriptionMs = 1_000;
@@ -43,6 +46,7 @@ export class JdbcSinkWriter implements SinkWriter {
   /** A record that became a dead letter must not be written when its batch is retried. */
   readonly #rejected = new WeakSet<SinkRecord>();
   readonly #held = new HeldRows();
+  readonly #partitions = new HeldPartitions();
   /** For each assigned topic, the tables that this task has written its records to since it started. */
   readonly #targets = new Map<string, Set<string>>();
   /** Deletes whose wait for their children has expired, and tables that no topic seems to write to. */
@@ -63,7 +67,8 @@ export class JdbcSinkWriter implements SinkWriter {
     this.#context = context;
     this.#settings = settings;
     this.#connect = connect;
-    this.#keepsOrder = settings["exactly.once"] || settings.mode === "insert" || settings["truncate.enabled"];
+    this.#keepsOrder =
+      settings["exactly.once"] || settings.mode === "insert" || !!settings["truncate.enabled"];
     this.#queueOf = this.#keepsOrder ? partitionOf : keyQueue;
     this.#offsets = settings["exactly.once"] ? new OffsetsTable(context.connector) : null;
   }
@@ -84,7 +89,7 @@ export class JdbcSinkWriter implements SinkWriter {
     const isNew = this.#writer === null;
     const writer =
       this.#writer ??
-      new RowWriter(await this.#connect(), this.#settings, this.#context.warn, this.#awaitsChildren);
+      new RowWriter(await this.#connect(), this.#settings, this.#context, this.#awaitsChildren);
     this.#writer = writer;
     try {
       if (isNew) await writer.setUpSession();
@@ -98,11 +103,15 @@ export class JdbcSinkWriter implements SinkWriter {
   }
 
   async write(records: readonly SinkRecord[]): Promise<void> {
-    await this.#apply(records, null);
+    await this.#partitions.write(records, (due) => this.#apply(due, null));
   }
 
   async tick(): Promise<void> {
-    if (this.#held.reason === null || performance.now() < this.#retryAtMs) return;
+    if (this.#held.reason !== null && performance.now() >= this.#retryAtMs) await this.#retryRows();
+    await this.#partitions.tick((due) => this.#apply(due, null), this.#context.flags);
+  }
+
+  async #retryRows(): Promise<void> {
     const { ageMs, pausedTopics } = await this.#context.caughtUp();
     const startMs = performance.now();
     const { records } = this.#held;
@@ -113,7 +122,7 @@ export class JdbcSinkWriter implements SinkWriter {
         return tables?.size !== 1 || awaits.length === 0 || awaits.some((table) => tables.has(table));
       });
     let needsMore = false;
-    await this.#apply(records, ({ change: { record, operation } }, conflict) => {
+    const isExpired: Sorting["isExpired"] = ({ change: { record, operation } }, conflict) => {
       if (!expired.has(record)) return false;
       if (!(conflict instanceof Cascade) || operation !== "delete") return !mayBeUnread(conflict);
       // The unread records may delete the children, or bring the parent back.
@@ -122,18 +131,21 @@ export class JdbcSinkWriter implements SinkWriter {
       const waits = mayComeBack || mayBeUnread(conflict);
       needsMore ||= waits;
       return !waits;
-    });
+    };
+    this.#hold(await this.#partitions.write(records, (due) => this.#apply(due, isExpired)), new Map());
+    // While a table is flagged, the rows may be waiting for it, and reading more of them would not help.
+    const full =
+      this.#partitions.isEmpty && records.find(({ origin }) => this.isFull(origin.topic, origin.partition));
     if (expired.size > 0 && pausedTopics.length > 0) {
       if (this.#held.records.length < records.length) this.#held.waitAgain(performance.now());
       else if (needsMore) {
-        if (records.some(({ origin }) => this.isFull(origin.topic, origin.partition))) this.#stretch *= 2;
+        if (full) this.#stretch *= 2;
         this.#held.waitAgain(performance.now());
-      } else if (expired.size === records.length) {
-        throw new ConfigError(
-          `${this.#held.reason}. A partition has reached constraint.wait.records, so those rows may be ` +
-            "unread. Raise that option, or set constraint.wait.ms=0 to treat such records as bad",
-          "constraint.wait.records",
-        );
+      } else if (full && expired.size === records.length) {
+        const option = "constraint.wait.records";
+        const message = `they wait for rows that may be unread, because a partition has reached ${option}`;
+        const set = [option, String(10 * this.#settings[option])] as const;
+        this.#flagBlocked(full, new TableProblem("unwritable", message, { set }));
       }
     }
     // Retries take at most a fifth of the time. The rest is for new records, which may resolve the conflicts.
@@ -141,17 +153,23 @@ export class JdbcSinkWriter implements SinkWriter {
   }
 
   safe(topic: string, partition: number): number {
-    return this.#held.of(topic, partition)[0]?.origin.offset ?? Number.POSITIVE_INFINITY;
+    return this.#held.of(topic, partition)[0]?.origin.offset ?? this.#partitions.start({ topic, partition });
   }
 
   isFull(topic: string, partition: number): boolean {
     return (
+      Number.isFinite(this.#partitions.start({ topic, partition })) ||
       this.#held.of(topic, partition).length >= this.#stretch * this.#settings["constraint.wait.records"]
     );
   }
 
   release(topic: string, partition: number): void {
+    this.#partitions.release({ topic, partition });
     this.#hold(this.#held.of(topic, partition), new Map());
+  }
+
+  #flagBlocked({ origin }: SinkRecord, problem: TableProblem): void {
+    this.#context.flags.raise(problem.flag(origin.topic, "blocked-rows"));
   }
 
   #hold(records: readonly SinkRecord[], blocked: Blocked): void {
@@ -175,21 +193,25 @@ export class JdbcSinkWriter implements SinkWriter {
   readonly #awaitsChildren = (record: SinkRecord, child: string): boolean =>
     !this.#cascading.has(record) && (!this.#unfed.has(child) || this.#mayFeed(child, record));
 
-  /**
-   * Decides whether a delete may cascade. If a child table gets no records, it is not written from Kafka, or
-   * its source does not log cascaded deletes.
-   */
-  readonly #onCascade = (row: Row, { message, awaits }: Cascade): void => {
+  /** Why a row must keep waiting after its time is up, if giving up would lose rows. */
+  readonly #problemOf = (row: Row, conflict: Conflict): TableProblem | null => {
+    if (!(conflict instanceof Cascade)) return conflict.cause instanceof TableProblem ? conflict.cause : null;
     const { record, operation } = row.change;
-    const child = awaits[0]!;
+    const child = conflict.awaits[0]!;
     // If the parent comes back, the children of a table that is fed may be newer than its deletion.
     const mayComeBack = operation === "truncate" || this.#held.restores(row);
-    if (this.#held.writesTo(child) || (mayComeBack && this.#mayFeed(child, record))) {
-      throw new ConfigError(`${message} that the source may still have. ${withoutKey}`);
-    }
+    if (!this.#held.writesTo(child) && !(mayComeBack && this.#mayFeed(child, record))) return null;
+    return new TableProblem(
+      "unwritable",
+      `${conflict.message} that the source may still have. ${withoutKey}`,
+    );
+  };
+
+  /** A child table that gets no records is not written from Kafka, or its source logs no cascaded deletes. */
+  readonly #onCascade = ({ change: { record } }: Row, { message, awaits }: Cascade): void => {
     this.#context.warn(`No records came for these rows within constraint.wait.ms, so ${message}.`);
     this.#cascading.add(record);
-    this.#unfed.add(child);
+    this.#unfed.add(awaits[0]!);
   };
 
   /** Writes new records, or with `expired` the held ones. */
@@ -211,8 +233,14 @@ export class JdbcSinkWriter implements SinkWriter {
       }
       const rows = changes.flatMap((change) => encoded.get(change) ?? []);
       const blocked = new Map(expired === null ? this.#held.behind(rows, this.#queueOf) : []);
-      const isExpired = (row: Row, conflict: Conflict): boolean =>
-        this.#settings["constraint.wait.ms"] === 0 || expired?.(row, conflict) === true;
+      // Other rows may be waiting for one that is flagged, so they do not give up either.
+      const isStuck = expired !== null && this.#held.some(this.#problemOf);
+      const isExpired = (row: Row, conflict: Conflict): boolean => {
+        if (this.#settings["constraint.wait.ms"] > 0 && !expired?.(row, conflict)) return false;
+        const problem = this.#problemOf(row, conflict);
+        if (problem !== null) this.#flagBlocked(row.change.record, problem);
+        return problem === null && !isStuck;
+      };
       let due = records;
       if (expired === null && this.#keepsOrder) {
         due = records.filter(({ origin }) => this.#held.of(origin.topic, origin.partition).length === 0);
@@ -233,6 +261,11 @@ export class JdbcSinkWriter implements SinkWriter {
       }
       this.#offsets?.noteWritten(due);
       this.#hold(records, blocked);
+      for (const id of this.#context.flags.ids) {
+        const isOwn = ({ origin }: SinkRecord): boolean => id === `blocked-rows:${origin.topic}`;
+        if (id.startsWith("blocked-rows:") && records.some(isOwn) && !this.#held.records.some(isOwn))
+          this.#context.flags.clear(id);
+      }
     });
   }
 
@@ -253,6 +286,7 @@ export class JdbcSinkWriter implements SinkWriter {
       try {
         const change = changeOf(record, this.#settings);
         if (change.operation !== "skip") changes.push(change);
+        else if (change.flag !== undefined) this.#context.flags.raise(change.flag);
         else if (change.warning !== undefined) this.#context.warn(change.warning);
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
@@ -264,26 +298,38 @@ export class JdbcSinkWriter implements SinkWriter {
 
   /** Encodes the changes of one table. Nothing is rejected because of an outdated description. */
   async #rowsOf(database: Database, changes: readonly RowChange[]): Promise<Row[]> {
-    const { table } = changes[0]!;
+    const { table, record } = changes[0]!;
+    const { flags } = this.#context;
     const known = this.#tables.get(table);
     if (known !== undefined && performance.now() < known.expiresMs) {
       try {
         const { encoder } = known;
         if (missingFields(encoder, changes).length === 0)
-          return changes.map((change) => encoder.encode(change));
+          return changes.map((change) => encoder.encode(change, flags));
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
       }
     }
-    const encoder = await setUpTable(database, this.#settings, changes);
+    const encoder = await setUpTable(database, this.#settings, changes, flags).catch((error: unknown) => {
+      if (databaseError(database, error) instanceof RetriableError) throw error;
+      const { kind = "unwritable", details = {} } = error instanceof TableProblem ? error : {};
+      throw new TableProblem(kind, fullMessage(error), { record, ...details });
+    });
     if (encoder === null) return [];
     this.#tables.set(table, { encoder, expiresMs: performance.now() + descriptionMs });
     const rows: Row[] = [];
     for (const change of changes) {
       try {
-        rows.push(encoder.encode(change));
+        if (!this.#rejected.has(change.record)) rows.push(encoder.encode(change, flags));
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
+        if (
+          error instanceof Misfit &&
+          (await widenColumn(database, error, change.record, this.#settings.evolves))
+        ) {
+          this.#tables.delete(table);
+          return await this.#rowsOf(database, changes);
+        }
         await this.#reject(change.record, error.message);
       }
     }
@@ -320,6 +366,7 @@ export class JdbcSinkWriter implements SinkWriter {
         if (how === "plain") await writer.write(due);
         else if (due.length > 0) blocked = await writer.sortOut(due, sorting);
         if (rollsBack && blocked.size > 0) throw undo;
+        if (this.#offsets !== null) await this.#context.flags.stored();
         hasReachedCommit = true;
       };
       await database.transaction(work).catch((error: unknown) => {
@@ -335,6 +382,9 @@ export class JdbcSinkWriter implements SinkWriter {
     try {
       return await transaction("sorted");
     } catch (error) {
+      // A table without transactions has kept its rows, so each retry would repeat them.
+      const isPartial = error instanceof TableProblem && rows.some(({ table }) => !table.isTransactional);
+      if (isPartial) throw new Error(error.message);
       if (writer.isTransient(error) || !hasReachedCommit) throw error;
       // A deferred constraint has failed the commit without naming a row. Only PostgreSQL can check earlier.
       if (database.dialect === "postgresql") return await transaction("immediate");

@@ -1,13 +1,13 @@
 // Finds a table, and creates it or adds columns if the settings allow that.
-//
-// A missing table or column fails the task with a plain Error. The task then restarts by itself, and
-// continues as soon as someone has changed the database.
 import { quoted } from "../../../../base/quoted.ts";
-import { ConfigError, fullMessage } from "../../../errors.ts";
+import { fullMessage } from "../../../errors.ts";
+import type { Flags } from "../../../flags.ts";
 import type { Database, TableName } from "../database.ts";
-import { parseTable, tableText } from "../sql.ts";
+import type { Dialect } from "../jdbc-url.ts";
+import { parseTable, quoteName, quoteTable, tableText } from "../sql.ts";
 import { describeTable } from "./describe-table.ts";
-import type { RowChange } from "./row-change.ts";
+import { TableProblem } from "./held-partitions.ts";
+import { isCaptured, type RowChange } from "./row-change.ts";
 import { RowEncoder } from "./row-encoder.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import { addStatement, createStatement, newColumns } from "./table-definition.ts";
@@ -23,10 +23,9 @@ export async function exactCollation(database: Database): Promise<string> {
 
 export function checkTransactional({ name, isTransactional }: TargetTable): void {
   if (isTransactional) return;
-  const table = tableText(name);
-  throw new Error(
-    `exactly.once needs transactions, which ${table} lacks; run ALTER TABLE ${table} ENGINE = InnoDB`,
-  );
+  const message = `exactly.once needs transactions, which ${tableText(name)} lacks`;
+  const repair = `ALTER TABLE ${quoteTable("mysql", name)} ENGINE = InnoDB`;
+  throw new TableProblem("unwritable", `${message}; run ${repair}`, { repair });
 }
 
 /** Runs DDL. Another task may be doing the same, so only the outcome counts. */
@@ -46,7 +45,8 @@ export async function define(
   const table = await describeTable(database, name);
   if (table !== null && isDone(table)) return table;
   const verb = sql.startsWith("CREATE") ? "create" : "add a column to";
-  throw new Error(`cannot ${verb} the table ${tableText(name)}: ${fullMessage(cause)}`, { cause });
+  const message = `cannot ${verb} the table ${tableText(name)}: ${fullMessage(cause)}`;
+  throw new TableProblem(table === null ? "missing-table" : "missing-column", message, { repair: sql });
 }
 
 /** Drops the first of three parts if the topic or the change event supplied it, or it names this database. */
@@ -63,15 +63,14 @@ async function nameOf(
   if (name.catalog === null || isSupplied) return here;
   const sql = database.dialect === "postgresql" ? "SELECT current_database()::text AS name" : null;
   if (sql !== null && (await database.query(sql))[0]!.name === name.catalog) return here;
-  throw new ConfigError(
+  throw new Error(
     `the table name ${quoted(table)} has three parts, and ${quoted(name.catalog)} is not the database of ` +
       "connection.url; set table.name.normalize=true, or name the table in topics.to.tables.mapping",
-    "table.name.format",
   );
 }
 
 /** In PostgreSQL, a name can match tables in several schemas of the search path, and in two spellings. */
-async function checkUnambiguous(database: Database, given: TableName, folded: TableName): Promise<void> {
+async function ambiguityOf(database: Database, given: TableName, folded: TableName): Promise<string | null> {
   const found = await database.query(
     `SELECT nspname || '.' || relname AS name FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
      WHERE relname IN ($1, $2) AND relkind IN ('r', 'p', 'v', 'f')
@@ -79,11 +78,11 @@ async function checkUnambiguous(database: Database, given: TableName, folded: Ta
        AND (nspname IN ($3, $4) OR $3 IS NULL AND nspname = ANY (current_schemas(false))) ORDER BY 1`,
     [given.table, folded.table, given.schema, folded.schema],
   );
-  if (found.length < 2) return;
-  throw new ConfigError(
-    `the table name ${tableText(given)} matches ${found.map(({ name }) => name).join(" and ")}; write the ` +
-      "schema and the exact spelling in table.name.format, with quote.sql.identifiers=always",
-    "table.name.format",
+  if (found.length < 2) return null;
+  return (
+    `The name ${tableText(given)} matches ${found.map(({ name }) => name).join(" and ")}, so rows may ` +
+    "go to the wrong table. Write the schema and the exact spelling in table.name.format, with " +
+    "quote.sql.identifiers=always."
   );
 }
 
@@ -92,20 +91,25 @@ export async function setUpTable(
   database: Database,
   settings: SinkSettings,
   changes: readonly RowChange[],
+  flags: Flags,
 ): Promise<RowEncoder | null> {
   const { dialect } = database;
   const given = await nameOf(database, settings, changes[0]!);
   const folded = { ...given, schema: given.schema?.toLowerCase() ?? null, table: given.table.toLowerCase() };
   const name = settings.foldsNames && dialect === "postgresql" ? folded : given;
-  if (dialect === "postgresql") await checkUnambiguous(database, given, name);
+  const id = `ambiguous-table:${changes[0]!.record.origin.topic}`;
+  const problem = dialect === "postgresql" ? await ambiguityOf(database, given, name) : null;
+  if (problem === null) flags.clear(id);
+  else flags.raise({ id, problem });
   const writes = changes.filter(({ operation }) => operation !== "delete" && operation !== "truncate");
   let table = await describeTable(database, given);
   if (table === null && name !== given) table = await describeTable(database, name);
   if (table === null) {
-    if (!settings.creates) throw missingTable(name);
-    if (writes.length === 0) return null;
+    if (writes.length === 0 && settings.creates) return null;
     const collation = dialect === "mysql" ? await exactCollation(database) : "";
-    table = await define(database, name, createStatement(dialect, settings, name, writes, collation));
+    const sql = writes.length === 0 ? undefined : createStatement(dialect, settings, name, writes, collation);
+    if (!settings.creates) throw missingTable(name, sql);
+    table = await define(database, name, sql!);
   }
   if (settings["exactly.once"]) checkTransactional(table);
   const encoderOf = (of: TargetTable): RowEncoder => new RowEncoder(of, dialect, settings);
@@ -113,10 +117,23 @@ export async function setUpTable(
   const missing = missingFields(before, changes);
   if (missing.length === 0) return before;
   // A new key column would be null in the existing rows, so none of them would ever match.
-  const keys = missing.filter((field) => changes.some((change) => change.keys.includes(field)));
-  const needsKey = keys.length > 0 && (settings.mode !== "insert" || settings["delete.enabled"]);
-  if (!settings.evolves || needsKey) throw missingColumns(table, needsKey ? keys : missing, needsKey);
-  for (const [column, values] of newColumns(dialect, settings, writes, (field) => missing.includes(field))) {
+  const lacksKey = ({ keys }: RowChange): boolean => keys.some((field) => missing.includes(field));
+  const keyed = settings.mode !== "insert" || settings["delete.enabled"] ? changes.find(lacksKey) : undefined;
+  if (keyed !== undefined) throw missingKey(before, dialect, keyed);
+  const columns = newColumns(dialect, settings, writes, (field) => missing.includes(field));
+  if (!settings.evolves) {
+    const { record } = changes.find(({ fields }) => missing.some((field) => fields.has(field)))!;
+    const isEvent = missing.includes("op") && missing.includes("after");
+    const additions = [...columns].map(([column, own]) =>
+      addStatement(dialect, before.table.name, column, own),
+    );
+    const remedy = isEvent
+      ? ({ set: ["unwrap.change.events", "true"] } as const)
+      : { repair: additions.join("; ") };
+    const message = `${noColumn(table, missing)}; auto.evolve adds columns, and fields.whitelist omits fields`;
+    throw new TableProblem("missing-column", message, { record, column: missing[0]!, ...remedy });
+  }
+  for (const [column, values] of columns) {
     const isAdded = (now: TargetTable): boolean => encoderOf(now).columnOf(column) !== undefined;
     table = await define(database, table.name, addStatement(dialect, table.name, column, values), isAdded);
   }
@@ -131,19 +148,32 @@ export function missingFields(encoder: RowEncoder, changes: readonly RowChange[]
   return [...missing];
 }
 
-function missingTable(name: TableName): Error {
+function missingTable(name: TableName, repair: string | undefined): Error {
   const dots = name.schema === null ? "" : ` (the part before the last dot, ${name.schema}, is its schema)`;
-  return new Error(
+  return new TableProblem(
+    "missing-table",
     `the table ${tableText(name)} does not exist or is not visible to this user${dots}; ` +
       "create it, set auto.create=true, or change table.name.format",
+    { repair },
   );
 }
 
-function missingColumns({ name, columns }: TargetTable, fields: readonly string[], isKey: boolean): Error {
+function noColumn({ name, columns }: TargetTable, fields: readonly string[]): string {
   const list = (names: readonly string[]): string => names.slice(0, 30).map(quoted).join(", ");
-  let advice = "add it, set auto.evolve=true, or leave the field out with fields.whitelist";
-  if (isKey) advice = "check pk.fields, since a column of the key cannot be added";
-  else if (fields.includes("op") && fields.includes("after")) advice = "set unwrap.change.events=true";
-  const known = list(columns.map((column) => column.name));
-  return new Error(`the table ${tableText(name)} has no column ${list(fields)}; it has ${known}; ${advice}`);
+  return `the table ${tableText(name)} has no column ${list(fields)}; it has ${list(columns.map((it) => it.name))}`;
+}
+
+/** If the record has no field for one column of a unique key, that column has probably been renamed. */
+function missingKey(encoder: RowEncoder, dialect: Dialect, { record, keys, fields }: RowChange): Error {
+  const { table } = encoder;
+  const missing = keys.filter((field) => encoder.columnOf(field) === undefined);
+  const fed = new Set(fields.keys().map((field) => encoder.columnOf(field)?.name));
+  const unfed = table.uniqueKeys
+    .flatMap(({ columns }) => columns)
+    .filter((it) => it !== null && !fed.has(it));
+  const [from, to] = [unfed[0] ?? "", missing[0]!].map((name) => quoteName(dialect, name));
+  const rename = `ALTER TABLE ${quoteTable(dialect, table.name)} RENAME COLUMN ${from} TO ${to}`;
+  const repair = unfed.length === 1 && missing.length === 1 && isCaptured(record) ? rename : undefined;
+  const message = `${noColumn(table, missing)}; a column of the key cannot be added, so rename one or check pk.fields`;
+  return new TableProblem("missing-column", message, { record, column: missing[0]!, repair });
 }

@@ -7,6 +7,7 @@ export interface TargetColumn {
   /** The type as the catalog shows it. */
   readonly declared: string;
   readonly type: ColumnType;
+  readonly collation: string | null;
   readonly isNullable: boolean;
   /** Whether the database supplies a value if an INSERT leaves the column out. */
   readonly hasDefault: boolean;

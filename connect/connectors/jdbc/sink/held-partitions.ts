@@ -1,0 +1,106 @@
+// Partitions whose next record cannot be written until someone changes its table. Each is paused at that
+// record and retried, while the others continue. Its earlier records are written first, because they may
+// need the table as it is, for example a column under its old name.
+import type { Flag, Flags } from "../../../flags.ts";
+import type { SinkRecord } from "../../../record.ts";
+import { partitionQueue } from "./held-rows.ts";
+
+const retryMs = 2_000;
+const kinds = ["missing-table", "missing-column", "narrow-column", "privilege", "unwritable"] as const;
+
+interface Details extends Pick<Flag, "set"> {
+  readonly record?: SinkRecord;
+  readonly column?: string;
+  /** The statement that repairs the table. */
+  readonly repair?: string | undefined;
+}
+
+/** The record is sound, so skipping it would lose a row. */
+export class TableProblem extends Error {
+  readonly kind: (typeof kinds)[number];
+  readonly details: Details;
+
+  constructor(kind: TableProblem["kind"], message: string, details: Details = {}) {
+    super(message);
+    this.kind = kind;
+    this.details = details;
+  }
+
+  /** The id names the topic, so that the flag is also cleared if the records get another table. */
+  flag(topic: string, kind: string = this.kind): Flag {
+    const { column, repair, set } = this.details;
+    const id = [kind, topic, ...(column === undefined ? [] : [column])].join(":");
+    const problem = `Records of ${topic} are held back: ${this.message}.`;
+    return { id, problem, ...(repair && { repair }), ...(set && { set }) };
+  }
+}
+
+type Apply = (records: readonly SinkRecord[]) => Promise<void>;
+type Place = Pick<SinkRecord["origin"], "topic" | "partition">;
+
+export class HeldPartitions {
+  readonly #held = new Map<string, { readonly flag: Flag; readonly records: readonly SinkRecord[] }>();
+  /** The topics whose records were tried since the flags were last updated. */
+  readonly #tried = new Set<string>();
+  #retryAtMs = 0;
+
+  get isEmpty(): boolean {
+    return this.#held.size === 0;
+  }
+
+  /** The offset of the first record that is held back, or Infinity. */
+  start(place: Place): number {
+    return this.#held.get(partitionQueue(place))?.records[0]?.origin.offset ?? Number.POSITIVE_INFINITY;
+  }
+
+  release(place: Place): void {
+    this.#held.delete(partitionQueue(place));
+  }
+
+  /** Returns the records that it holds back. If `apply` throws TableProblem, it must have stored nothing. */
+  async write(records: readonly SinkRecord[], apply: Apply): Promise<readonly SinkRecord[]> {
+    const cuts = new Map<string, { readonly flag: Flag; readonly offset: number }>();
+    const isDue = ({ origin }: SinkRecord): boolean =>
+      origin.offset < (cuts.get(partitionQueue(origin))?.offset ?? this.start(origin));
+    let due = this.isEmpty ? records : records.filter(isDue);
+    while (due.length > 0) {
+      try {
+        await apply(due);
+        break;
+      } catch (error) {
+        if (!(error instanceof TableProblem) || error.details.record === undefined) throw error;
+        const { origin } = error.details.record;
+        cuts.set(partitionQueue(origin), { flag: error.flag(origin.topic), offset: origin.offset });
+        due = due.filter(isDue);
+      }
+    }
+    for (const { origin } of records) this.#tried.add(origin.topic);
+    const left = due === records ? [] : records.filter((record) => !isDue(record));
+    for (const [key, own] of Map.groupBy(left, ({ origin }) => partitionQueue(origin))) {
+      const earlier = this.#held.get(key);
+      const all = own.concat(earlier?.records ?? []).sort((a, b) => a.origin.offset - b.origin.offset);
+      this.#held.set(key, { flag: (cuts.get(key) ?? earlier!).flag, records: all });
+    }
+    return left;
+  }
+
+  /** Retries the partitions if that is due, which takes at most a fifth of the time, and updates the flags. */
+  async tick(apply: Apply, flags: Flags): Promise<void> {
+    const startMs = performance.now();
+    for (const [key, held] of startMs < this.#retryAtMs ? [] : [...this.#held]) {
+      this.#held.delete(key);
+      await this.write(held.records, apply).catch((error: unknown) => {
+        this.#held.set(key, held);
+        throw error;
+      });
+      this.#retryAtMs = performance.now() + Math.max(retryMs, 4 * (performance.now() - startMs));
+    }
+    const current = new Map(this.#held.values().map(({ flag }) => [flag.id, flag]));
+    for (const id of flags.ids) {
+      const [kind, topic = ""] = id.split(":");
+      if (kinds.some((own) => own === kind) && this.#tried.has(topic) && !current.has(id)) flags.clear(id);
+    }
+    this.#tried.clear();
+    for (const flag of current.values()) flags.raise(flag);
+  }
+}
