@@ -333,7 +333,7 @@ function timestampIn(column: FieldEntry | null, options: RouterOptions, raise: R
   const option = "table.field.event.timestamp.unit";
   const unit = options[option] ?? (canOnlyBeMillis(Number(value)) ? "milliseconds" : null);
   if (unit) return Number(floorDivide(BigInt(value as number) * nanosPer(unit), 1_000_000n));
-  const problem = `The unit of the column ${quoted(name)} is unclear, so events get the time of their change.`;
+  const problem = `The unit of the column ${quoted(name)} is unclear, so events keep their own time.`;
   raise({ id: `time-unit:${option}`, problem, set: [option, likelyUnit(Number(value))] });
   return null;
 }

@@ -339,7 +339,7 @@ function serverFailures(sink: SinkFixture): void {
     expect([Object.keys(rejected), await sink.rows()]).toEqual([["1"], ["1", "2"]]);
   });
 
-  it("fails for a full table without transactions, and holds back a record beyond max_allowed_packet", async () => {
+  it("fails for a full MEMORY table, and holds back a record beyond max_allowed_packet", async () => {
     await sink.db.sql(`SET max_heap_table_size = 16384;
       CREATE TABLE t (n INT, pad VARCHAR(9000)) ENGINE = MEMORY; CREATE TABLE big (doc LONGBLOB)`);
     await using open = await sink.open();

@@ -11,10 +11,10 @@ import { connectionOptions } from "./connection-options.ts";
 import type { Database } from "./database.ts";
 import { parseJdbcUrl } from "./jdbc-url.ts";
 import { type OpenOptions, openDatabase } from "./open-database.ts";
-import { TableProblem } from "./sink/held-partitions.ts";
 import { changeOf } from "./sink/row-change.ts";
 import { type SinkSettings, sinkOptions, sinkSettings } from "./sink/sink-options.ts";
 import { JdbcSinkWriter } from "./sink/sink-writer.ts";
+import { TableProblem } from "./sink/table-problem.ts";
 
 const table = { ...connectionOptions, ...sinkOptions };
 

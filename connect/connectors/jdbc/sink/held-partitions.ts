@@ -4,36 +4,9 @@
 import type { Flag, Flags } from "../../../flags.ts";
 import type { SinkRecord } from "../../../record.ts";
 import { partitionQueue } from "./held-rows.ts";
+import { kinds, TableProblem } from "./table-problem.ts";
 
 const retryMs = 2_000;
-const kinds = ["missing-table", "missing-column", "narrow-column", "privilege", "unwritable"] as const;
-
-interface Details extends Pick<Flag, "set"> {
-  readonly record?: SinkRecord;
-  readonly column?: string;
-  /** The statement that repairs the table. */
-  readonly repair?: string | undefined;
-}
-
-/** The record is sound, so skipping it would lose a row. */
-export class TableProblem extends Error {
-  readonly kind: (typeof kinds)[number];
-  readonly details: Details;
-
-  constructor(kind: TableProblem["kind"], message: string, details: Details = {}) {
-    super(message);
-    this.kind = kind;
-    this.details = details;
-  }
-
-  /** The id names the topic, so that the flag is also cleared if the records get another table. */
-  flag(topic: string, kind: string = this.kind): Flag {
-    const { column, repair, set } = this.details;
-    const id = [kind, topic, ...(column === undefined ? [] : [column])].join(":");
-    const problem = `Records of ${topic} are held back: ${this.message}.`;
-    return { id, problem, ...(repair && { repair }), ...(set && { set }) };
-  }
-}
 
 type Apply = (records: readonly SinkRecord[]) => Promise<void>;
 type Place = Pick<SinkRecord["origin"], "topic" | "partition">;
@@ -84,7 +57,7 @@ export class HeldPartitions {
     return left;
   }
 
-  /** Retries the partitions if that is due, which takes at most a fifth of the time, and updates the flags. */
+  /** Retries the partitions for at most a fifth of the time, and updates the flags. */
   async tick(apply: Apply, flags: Flags): Promise<void> {
     const startMs = performance.now();
     for (const [key, held] of startMs < this.#retryAtMs ? [] : [...this.#held]) {

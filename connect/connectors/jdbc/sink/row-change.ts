@@ -6,8 +6,8 @@ import { DataError } from "../../../errors.ts";
 import type { Flag } from "../../../flags.ts";
 import type { SinkRecord } from "../../../record.ts";
 import { deletesFollow } from "../../../transforms/debezium.ts";
-import { TableProblem } from "./held-partitions.ts";
 import type { SinkSettings } from "./sink-options.ts";
+import { TableProblem } from "./table-problem.ts";
 
 export interface RowChange {
   readonly record: SinkRecord;

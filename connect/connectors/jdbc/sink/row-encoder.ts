@@ -8,9 +8,9 @@ import { tableText } from "../sql.ts";
 import type { ColumnType } from "./column-type.ts";
 import type { Encoding } from "./encode-time.ts";
 import { encodeValue, type Parameter } from "./encode-value.ts";
-import { TableProblem } from "./held-partitions.ts";
 import type { RowChange } from "./row-change.ts";
 import type { SinkSettings } from "./sink-options.ts";
+import { TableProblem } from "./table-problem.ts";
 import type { TargetColumn, TargetTable } from "./target-table.ts";
 
 /** A change that is ready to be written. */

@@ -6,7 +6,6 @@ import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";
 import { mysqlLiteral, quoteName, quoteTable, tableText } from "../sql.ts";
 import { type ForeignKey, foreignKeysOf, hasChildren, withChildren } from "./foreign-keys.ts";
-import { TableProblem } from "./held-partitions.ts";
 import { type Blocked, bareName, Cascade, Conflict, supersede } from "./held-rows.ts";
 import { isCaptured } from "./row-change.ts";
 import { columnText, type Row, unavailableText } from "./row-encoder.ts";
@@ -22,6 +21,7 @@ import {
   upsertStatement,
   upsertsNatively,
 } from "./statements.ts";
+import { TableProblem } from "./table-problem.ts";
 import type { TargetColumn, TargetTable } from "./target-table.ts";
 import { alterStatement } from "./widen-column.ts";
 
@@ -183,7 +183,8 @@ export class RowWriter {
         ...(operation === "upsert" ? ["copy the row from the source"] : []),
         `${mayOmit ? "" : "make the column nullable and "}set ${option}=omit`,
       ];
-      const message = `${unavailableText(row.change, column, row.table)}. To continue, ${remedies.join(", or ")}`;
+      const text = unavailableText(row.change, column, row.table);
+      const message = `${text}. To continue, ${remedies.join(", or ")}`;
       const problem = new TableProblem("unwritable", message, { record, ...(mayOmit && { set }) });
       throw this.#ifNotDeleted(row, mode === "fail" ? new Error(message) : problem);
     }

@@ -10,7 +10,7 @@ import { DataError, fullMessage, RetriableError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";
 import { databaseError } from "../open-database.ts";
-import { HeldPartitions, TableProblem } from "./held-partitions.ts";
+import { HeldPartitions } from "./held-partitions.ts";
 import {
   type Blocked,
   bareName,
@@ -28,6 +28,7 @@ import { sqliteForeignKey } from "./row-faults.ts";
 import { RowWriter, type Sorting, withoutKey } from "./row-writer.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import { checkNotFed, checkNotSource } from "./source-table.ts";
+import { TableProblem } from "./table-problem.ts";
 import { missingFields, setUpTable } from "./table-setup.ts";
 import { widenColumn } from "./widen-column.ts";
 
@@ -84,7 +85,10 @@ export class JdbcSinkWriter implements SinkWriter {
     return this;
   }
 
-  /** Closes a connection whose first use fails, or that meets a transient error. The next call reconnects. */
+  /**
+   * Closes the connection after an error that a new one may not have, as when a failover has made the server
+   * read-only. The next call reconnects.
+   */
   async #connected<T>(work: (writer: RowWriter) => Promise<T>): Promise<T> {
     const isNew = this.#writer === null;
     const writer =
@@ -97,7 +101,8 @@ export class JdbcSinkWriter implements SinkWriter {
     } catch (cause) {
       this.#tables.clear();
       const error = databaseError(writer.database, cause);
-      if (isNew || error instanceof RetriableError) await this[Symbol.asyncDispose]();
+      if (isNew || error instanceof RetriableError || error instanceof TableProblem)
+        await this[Symbol.asyncDispose]();
       throw error;
     }
   }
@@ -109,6 +114,8 @@ export class JdbcSinkWriter implements SinkWriter {
   async tick(): Promise<void> {
     if (this.#held.reason !== null && performance.now() >= this.#retryAtMs) await this.#retryRows();
     await this.#partitions.tick((due) => this.#apply(due, null), this.#context.flags);
+    const paused = this.#partitions.isEmpty ? null : "holding back the partitions of a flagged table";
+    this.#context.stalled(this.#held.reason ?? paused);
   }
 
   async #retryRows(): Promise<void> {
@@ -175,7 +182,6 @@ export class JdbcSinkWriter implements SinkWriter {
   #hold(records: readonly SinkRecord[], blocked: Blocked): void {
     this.#held.update(records, blocked, this.#queueOf, performance.now());
     if (this.#held.reason === null) this.#stretch = 1;
-    this.#context.stalled(this.#held.reason);
   }
 
   /**

@@ -6,11 +6,11 @@ import type { Database, TableName } from "../database.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { parseTable, quoteName, quoteTable, tableText } from "../sql.ts";
 import { describeTable } from "./describe-table.ts";
-import { TableProblem } from "./held-partitions.ts";
 import { isCaptured, type RowChange } from "./row-change.ts";
 import { RowEncoder } from "./row-encoder.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import { addStatement, createStatement, newColumns } from "./table-definition.ts";
+import { TableProblem } from "./table-problem.ts";
 import type { TargetTable } from "./target-table.ts";
 
 /** The MySQL collation under which keys that differ in case, accents or trailing spaces stay distinct. */
@@ -130,7 +130,7 @@ export async function setUpTable(
     const remedy = isEvent
       ? ({ set: ["unwrap.change.events", "true"] } as const)
       : { repair: additions.join("; ") };
-    const message = `${noColumn(table, missing)}; auto.evolve adds columns, and fields.whitelist omits fields`;
+    const message = `${noColumn(table, missing)}; see also auto.evolve and fields.whitelist`;
     throw new TableProblem("missing-column", message, { record, column: missing[0]!, ...remedy });
   }
   for (const [column, values] of columns) {
@@ -160,7 +160,8 @@ function missingTable(name: TableName, repair: string | undefined): Error {
 
 function noColumn({ name, columns }: TargetTable, fields: readonly string[]): string {
   const list = (names: readonly string[]): string => names.slice(0, 30).map(quoted).join(", ");
-  return `the table ${tableText(name)} has no column ${list(fields)}; it has ${list(columns.map((it) => it.name))}`;
+  const known = list(columns.map((column) => column.name));
+  return `the table ${tableText(name)} has no column ${list(fields)}; it has ${known}`;
 }
 
 /** If the record has no field for one column of a unique key, that column has probably been renamed. */
@@ -174,6 +175,6 @@ function missingKey(encoder: RowEncoder, dialect: Dialect, { record, keys, field
   const [from, to] = [unfed[0] ?? "", missing[0]!].map((name) => quoteName(dialect, name));
   const rename = `ALTER TABLE ${quoteTable(dialect, table.name)} RENAME COLUMN ${from} TO ${to}`;
   const repair = unfed.length === 1 && missing.length === 1 && isCaptured(record) ? rename : undefined;
-  const message = `${noColumn(table, missing)}; a column of the key cannot be added, so rename one or check pk.fields`;
+  const message = `${noColumn(table, missing)}; key columns cannot be added, so check pk.fields`;
   return new TableProblem("missing-column", message, { record, column: missing[0]!, repair });
 }

@@ -8,9 +8,9 @@ import type { Dialect } from "../jdbc-url.ts";
 import { quoteName, quoteTable } from "../sql.ts";
 import { columnTypeOf } from "./column-type.ts";
 import { describeTable } from "./describe-table.ts";
-import { TableProblem } from "./held-partitions.ts";
 import { isCaptured } from "./row-change.ts";
 import type { Misfit } from "./row-encoder.ts";
+import { TableProblem } from "./table-problem.ts";
 import type { TargetColumn, TargetTable } from "./target-table.ts";
 
 /** The narrowest comes first. Going by the declared name leaves out domains, whose checks would be lost. */
@@ -44,7 +44,8 @@ export async function alterStatement(
   if (dialect === "sqlite") return undefined;
   if (dialect === "postgresql") {
     const collation = column.collation === null ? "" : ` COLLATE ${column.collation}`;
-    return `ALTER TABLE ${target} ALTER ${name} ${type === null ? "DROP NOT NULL" : `TYPE ${type}${collation}`}`;
+    const change = type === null ? "DROP NOT NULL" : `TYPE ${type}${collation}`;
+    return `ALTER TABLE ${target} ALTER ${name} ${change}`;
   }
   // MODIFY drops every attribute that it does not repeat.
   const [created] = await database.query(`SHOW CREATE TABLE ${target}`);
