@@ -291,7 +291,7 @@ export function joinByForeignKey(
       name: `${name}-subscribers`,
       key: subscriberKeyCodec,
       value: subscriptionCodec,
-      isResident: true,
+      isResident: false,
     },
     results: { ...store, name, key: leftSide.key, value, isResident: false },
   };

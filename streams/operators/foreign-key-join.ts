@@ -4,10 +4,8 @@
 // changed since, a newer response is on its way, and this one is discarded, unless lookups wait for the
 // join (superseded-values.ts).
 import { schemaCodecOf } from "../schemas/schema-codecs.ts";
-import { type Entry, textOf } from "../state/entry.ts";
-import type { EntryStore } from "../state/entry-store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import { copyValue } from "../task/copy-value.ts";
+import { copyBytes, copyValue } from "../task/copy-value.ts";
 import {
   type AnyCodec,
   type Operator,
@@ -22,12 +20,12 @@ import {
   type ForeignKeyResponse,
   type ForeignKeySubscription,
   responseCodec,
-  type SubscriberKey,
   subscriptionCodec,
   versionOf,
 } from "./foreign-key-codecs.ts";
 import { topicNameOf } from "./repartition.ts";
 import { hasSameKey, internalEncoderOf } from "./sink.ts";
+import { Subscribers } from "./subscribers.ts";
 import { SupersededValues } from "./superseded-values.ts";
 import { TableUpdates } from "./table-updates.ts";
 import type { OpenView } from "./table-view.ts";
@@ -188,46 +186,6 @@ export function responseReceiveOperator(input: Operator, join: ForeignKeyJoin): 
   };
 }
 
-/** The subscriptions to the entries of the right table. */
-class Subscribers {
-  readonly #task: TaskContext;
-  readonly #store: EntryStore;
-  /** By foreign key, then by the key of the left entry. */
-  readonly #byKey = new Map<string, Map<string, Entry>>();
-
-  constructor(task: TaskContext, store: EntryStore) {
-    this.#task = task;
-    this.#store = store;
-    for (const entry of store.takeLoaded()) this.#index(entry.key as SubscriberKey, entry);
-  }
-
-  /** Sorted by key, so that the order is the same after a restore. */
-  of(foreignKey: Uint8Array): ForeignKeySubscription[] {
-    return [...(this.#byKey.get(textOf(foreignKey)) ?? [])]
-      .sort(([one], [other]) => (one < other ? -1 : 1))
-      .map(([, entry]) => entry.value as ForeignKeySubscription);
-  }
-
-  set(key: SubscriberKey, subscription: ForeignKeySubscription, timestamp: number): void {
-    const known = this.#byKey.get(textOf(key.foreignKey))?.get(textOf(key.leftKey));
-    const isEnd = subscription.version === null;
-    if (isEnd && known === undefined) return;
-    const entry = known ?? this.#store.create(key, 0, 0);
-    this.#store.set(entry, isEnd ? null : subscription, timestamp);
-    this.#index(key, isEnd ? undefined : entry);
-    this.#task.onRollback(() => this.#index(key, known));
-  }
-
-  #index({ foreignKey, leftKey }: SubscriberKey, entry: Entry | undefined): void {
-    const id = textOf(foreignKey);
-    const entries = this.#byKey.get(id) ?? new Map<string, Entry>();
-    if (entry === undefined) entries.delete(textOf(leftKey));
-    else entries.set(textOf(leftKey), entry);
-    if (entries.size === 0) this.#byKey.delete(id);
-    else this.#byKey.set(id, entries);
-  }
-}
-
 function subscribersOf(task: TaskContext, { subscribers }: ForeignKeyJoin): Subscribers {
   return task.shared(subscribers, () => new Subscribers(task, task.entryStore(subscribers)));
 }
@@ -278,7 +236,7 @@ export function subscribedOperator(input: Operator, join: ForeignKeyJoin): Opera
 /** Receives the updates of the right table. */
 export function responseSendOperator(join: ForeignKeyJoin): OperatorDefinition {
   const { right, responses, label } = join;
-  return {
+  const operator: OperatorDefinition = {
     kind: "answers",
     label,
     inputs: [right.operator],
@@ -290,9 +248,18 @@ export function responseSendOperator(join: ForeignKeyJoin): OperatorDefinition {
       const rightKey = task.codecs.internal(right.key, "key");
       return (key, value, timestamp, old) => {
         if (old === outOfOrder) return;
-        for (const subscription of subscribers.of(rightKey.encode(key)!))
-          respond(subscription, value, timestamp);
+        const foreignKey = copyBytes(rightKey.encode(key)!);
+        const right = copyValue(value);
+        const encode = () => ({ key: foreignKey, value: null });
+        const send = (page: readonly ForeignKeySubscription[]): void => {
+          const run = (): void => {
+            for (const subscription of page) respond(subscription, right, timestamp);
+          };
+          task.emit({ name: responses.name, timestamp, isTableUpdate: true, run, encode });
+        };
+        subscribers.notify({ operator, foreignKey, timestamp, send });
       };
     },
   };
+  return operator;
 }

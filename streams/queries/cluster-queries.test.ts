@@ -50,8 +50,8 @@ class Partition {
     }));
     return async () => {
       await this.#disk.write(changes);
-      this.store.trim(0);
-      this.store.trim(0);
+      this.store.evict();
+      this.store.evict();
     };
   }
 }

@@ -116,7 +116,8 @@ export interface StreamsSettings extends Omit<ConnectionOptions, "onEvent"> {
    */
   readonly repartitionConfigs: TopicConfigs;
   /**
-   * Number of table entries that are cached in memory. The others are read from disk.
+   * Number of table entries that an instance caches in memory, for all its stores together. The others are
+   * read from disk.
    * @default 500_000
    */
   readonly cacheEntries: number;

@@ -112,15 +112,15 @@ export class TaskScheduler {
 
   #flush(slot: RunningSlot): boolean {
     const { task } = slot;
-    const { unitCount } = task;
+    const { startedUnitCount } = task;
     const isTimed = this.#flushing.has(slot) || task.cachedUpdates > 0;
     this.#measure(slot);
     const startMs = this.#elapsedMs;
     const isDone = task.flush();
     this.#measure(slot);
     if (!isTimed) return isDone;
-    const isLast = task.cachedUpdates === 0 && !task.hasQueuedUnits;
-    this.#costOf(slot).add(task.unitCount - unitCount, this.#elapsedMs - startMs, isLast);
+    const isLast = task.cachedUpdates === 0 && !task.hasQueuedUnits && !task.isReadingDisk;
+    this.#costOf(slot).add(task.startedUnitCount - startedUnitCount, this.#elapsedMs - startMs, isLast);
     if (isLast) this.#flushing.delete(slot);
     else this.#flushing.add(slot);
     return isDone;

@@ -1,14 +1,33 @@
-// core: a store with any number of entries per key, such as sessions. Its operator keeps them all in memory,
-// in an index of its own.
-import { decodeEntryKey, Entry, type KeyId, readValue } from "./entry.ts";
+// core: a store with any number of entries per key, such as sessions. Its operator keeps them in an index of
+// its own: all of them if the store is resident, and otherwise those that the disk may lack.
+import { Entry, type KeyId } from "./entry.ts";
 import { Store } from "./store.ts";
+import type { StoreSpec } from "./store-spec.ts";
+import type { UndoLog } from "./undo-log.ts";
+
+export type DiskEntry = readonly [key: Uint8Array, value: Uint8Array];
+
+/** The entries of one store and partition on disk. */
+export interface RangeDisk {
+  /** At most `count` entries under `prefix`, in key order from `first` on. The keys lack the prefix. */
+  range(prefix: Uint8Array, first: Uint8Array, count: number): Promise<DiskEntry[]>;
+}
 
 export class EntryStore extends Store {
+  /** Null: all entries are in memory. */
+  readonly disk: RangeDisk | null;
+  /** Called for a changed entry once the disk is known to have its current value. */
+  onSaved: ((entry: Entry) => void) | null = null;
   /** True if a table join reads the store. Only then does `retire` keep anything. */
   keepsRetired = false;
   #loaded: Entry[] = [];
   /** By `from`, then by key. */
   readonly #retired = new Map<number, Map<KeyId, Entry[]>>();
+
+  constructor(spec: StoreSpec, undo: UndoLog, disk: RangeDisk | null = null) {
+    super(spec, undo);
+    this.disk = spec.isResident ? null : disk;
+  }
 
   /** Returns a new entry, which becomes part of the store when it is first set. */
   create(key: unknown, from: number, to: number): Entry {
@@ -16,9 +35,7 @@ export class EntryStore extends Store {
   }
 
   /** Adds a restored entry, before the task starts. */
-  load(key: Uint8Array, value: Uint8Array): void {
-    const entry = decodeEntryKey(this.spec, key);
-    readValue(this.spec, entry, value);
+  load(entry: Entry): void {
     this.#loaded.push(entry);
   }
 
@@ -46,6 +63,7 @@ export class EntryStore extends Store {
 
   protected override takeChangedEntries(): Entry[] {
     this.#retired.clear();
+    if (this.onSaved !== null) for (const entry of this.taken) if (!entry.isChanged) this.onSaved(entry);
     return super.takeChangedEntries();
   }
 }

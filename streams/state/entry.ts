@@ -192,6 +192,13 @@ export function withTimestamp(timestamp: number, value: Uint8Array): Uint8Array 
   return bytes;
 }
 
+/** Takes a key of the changelog and a value from disk. Throws what the codecs throw. */
+export function decodeEntry(spec: StoreSpec, key: Uint8Array, value: Uint8Array): Entry {
+  const entry = decodeEntryKey(spec, key);
+  readValue(spec, entry, value);
+  return entry;
+}
+
 /** Reads a value from disk into an entry. Throws what the codec throws. */
 export function readValue(spec: StoreSpec, entry: Entry, given: Uint8Array): void {
   const bytes = asBuffer(given);

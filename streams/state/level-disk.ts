@@ -9,7 +9,9 @@ type Database = Level<Uint8Array, Uint8Array>;
 
 const cacheBytes = 32 * 1024 * 1024;
 const writeBufferBytes = 16 * 1024 * 1024;
-const chunkSize = 1_000;
+/** An iterator reserves native memory for a whole chunk until it is collected, and most ranges are short. */
+const firstChunkSize = 16;
+const chunkSizeMax = 1_000;
 
 class LevelDisk implements StateDisk {
   readonly #database: Database;
@@ -43,8 +45,8 @@ class LevelDisk implements StateDisk {
   ): AsyncGenerator<readonly (readonly [Uint8Array, Uint8Array])[]> {
     const iterator = this.#database.iterator({ gte: from, lt: to });
     try {
-      for (;;) {
-        const entries = await iterator.nextv(chunkSize);
+      for (let size = firstChunkSize; ; size = Math.min(8 * size, chunkSizeMax)) {
+        const entries = await iterator.nextv(size);
         if (entries.length === 0) return;
         yield entries;
       }

@@ -30,11 +30,11 @@ export abstract class Store {
   /** The largest key and value, together, that the changelog accepts. */
   entryBytesMax = Number.POSITIVE_INFINITY;
   protected readonly undo: UndoLog;
+  /** The changes of the latest commit, which may still be on their way to the disk. */
+  protected taken: readonly Entry[] = [];
   #expiredBefore = Number.NEGATIVE_INFINITY;
   #releasedBefore = Number.NEGATIVE_INFINITY;
   #changed: Entry[] = [];
-  /** The changes of the latest commit, which may still be on their way to the disk. */
-  #taken: readonly Entry[] = [];
 
   constructor(spec: StoreSpec, undo: UndoLog) {
     this.spec = spec;
@@ -123,14 +123,14 @@ export abstract class Store {
 
   /** The entries that the disk may lack. A commit is saved before the next one takes its changes. */
   unsaved(): Entry[] {
-    return this.#taken.concat(this.#changed);
+    return this.taken.concat(this.#changed);
   }
 
   /** Returns the entries that have changed since the last call. */
   protected takeChangedEntries(): Entry[] {
     const changed = this.#changed;
     this.#changed = [];
-    this.#taken = changed;
+    this.taken = changed;
     this.releaseExpired();
     for (const entry of changed) entry.isChanged = false;
     return changed;

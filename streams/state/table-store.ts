@@ -19,7 +19,7 @@ export interface StoreDisk {
   get(key: Uint8Array): Uint8Array | null;
 }
 
-/** The entries of one window. An entry moves to `young` when it is used; `trim` evicts `old`. */
+/** The entries of one window. An entry moves to `young` when it is used; `evict` drops `old`. */
 interface Segment {
   young: Map<KeyId, Entry>;
   old: Map<KeyId, Entry>;
@@ -52,6 +52,7 @@ export class TableStore extends Store {
     const young = segment?.young.get(keyId);
     if (young !== undefined) return young;
     const entry = segment?.old.get(keyId) ?? this.#read(keyId, from);
+    segment?.old.delete(keyId);
     // A miss is worth caching only if it saves reading the disk.
     if (this.#disk !== null) this.#segmentOf(from).young.set(keyId, entry);
     return entry;
@@ -96,9 +97,7 @@ export class TableStore extends Store {
   }
 
   /** Adds a restored entry, before the task starts. */
-  load(key: Uint8Array, value: Uint8Array): void {
-    const entry = decodeEntryKey(this.spec, key);
-    readValue(this.spec, entry, value);
+  load(entry: Entry): void {
     this.#segmentOf(entry.from).young.set(entry.keyId, entry);
   }
 
@@ -137,13 +136,13 @@ export class TableStore extends Store {
   entriesOf(from = 0): Entry[] {
     const segment = this.#segments.get(from);
     if (segment === undefined) return [];
-    return [...new Set([...segment.old.values(), ...segment.young.values()])]
+    return [...segment.old.values(), ...segment.young.values()]
       .flatMap((entry) => (entry.stored === null ? [] : [{ entry, key: entry.keyBytes }]))
       .sort((one, other) => Buffer.compare(one.key, other.key))
       .map(({ entry }) => entry);
   }
 
-  /** The entries in memory, in no order. Some may be deleted or expired, or appear twice. */
+  /** The entries in memory, in no order. Some may be deleted or expired. */
   *inMemory(): IterableIterator<Entry> {
     for (const { young, old } of this.#segments.values()) {
       yield* young.values();
@@ -171,17 +170,11 @@ export class TableStore extends Store {
     return changed;
   }
 
-  /**
-   * Evicts entries, keeping between `entriesMax` and twice as many. All changes that have been taken must be
-   * on disk.
-   */
-  trim(entriesMax: number): void {
+  /** Drops the entries that were not used since the last call. The changes taken so far must be on disk. */
+  evict(): void {
     if (this.#disk === null) return;
-    let youngCount = 0;
-    for (const { young } of this.#segments.values()) youngCount += young.size;
-    if (youngCount < entriesMax) return;
     for (const [from, segment] of this.#segments) {
-      const kept = [...segment.old].filter(([id, entry]) => entry.isChanged && !segment.young.has(id));
+      const kept = segment.old.entries().filter(([, entry]) => entry.isChanged);
       segment.old = segment.young;
       segment.young = new Map(kept);
       if (segment.old.size + segment.young.size === 0) this.#segments.delete(from);

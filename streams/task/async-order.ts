@@ -28,7 +28,18 @@ export function asyncBarriers(operators: readonly Operator[]): Map<SourceSpec, O
       barriers.set(start.source, [...(barriers.get(start.source) ?? []), delaying]);
     }
   }
+  // A new subscriber gets the current value, which the responses to earlier updates must not follow.
+  for (const answering of operators.filter(readsDisk)) {
+    const users = operators.filter(({ stores }) => stores.includes(answering.stores[0]!));
+    for (const source of sourcesOf(users.filter((each) => each !== answering)))
+      barriers.set(source, [...(barriers.get(source) ?? []), answering]);
+  }
   return barriers;
+}
+
+/** True if the operator's async calls read its own store: see operators/subscribers.ts. */
+export function readsDisk({ kind }: Operator): boolean {
+  return kind === "answers";
 }
 
 /** The async operators that must have no calls when a stream-time timer fires. */

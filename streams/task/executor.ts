@@ -92,6 +92,8 @@ export class Executor {
   readonly record = new RecordView();
   /** Incremented for each unit that has succeeded or failed permanently. */
   unitCount = 0;
+  /** How many async calls have ended. Each becomes a unit. */
+  continuationCount = 0;
   readonly #deps: ExecutorDeps;
   readonly #undo: UndoLog;
   readonly #timeSlice: TimeSlice;
@@ -273,8 +275,10 @@ export class Executor {
    */
   runPending(): boolean {
     for (;;) {
-      if (!this.#calls.isEmpty && this.#agenda.isEmpty)
+      if (!this.#calls.isEmpty && this.#agenda.isEmpty) {
         for (const ended of this.#calls.takeEnded()) this.#agenda.units.push(continuationOf(ended));
+        this.continuationCount += this.#agenda.units.length;
+      }
       const queue = this.#backlog.isEmpty ? this.#agenda : this.#backlog;
       if (queue.isEmpty) return true;
       const unit = queue.shift();
@@ -316,6 +320,9 @@ export class Executor {
         unit.failure = null;
         continue;
       }
+      // The record is not at fault, so `onError` must not skip it.
+      for (const error of [failure.error, failure.error.cause])
+        if (error instanceof StreamsError && error.code === "STATE_UNUSABLE") throw error;
       // A codec that hides its schema codec from `bind` would fail every record.
       if (registryOutageIn(failure.error)?.retriable === false) throw stopError(unit, failure.error, "");
       if (unit.tolerance === "all") return true;

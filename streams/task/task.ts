@@ -21,7 +21,7 @@ import type {
   TaskContext,
   UpdateCache,
 } from "../topology/operator.ts";
-import { asyncBarriers, cacheBarriers, timerBarriers } from "./async-order.ts";
+import { asyncBarriers, cacheBarriers, readsDisk, timerBarriers } from "./async-order.ts";
 import { DropCounts } from "./dropped-records.ts";
 import { createUnit, Executor, errorOf, type Failure, type Unit } from "./executor.ts";
 import { type Advance, type Hold, Holds, nextName } from "./holds.ts";
@@ -323,6 +323,16 @@ export class Task implements TaskContext {
   /** Grows with each unit of work, whether or not an input record caused it. */
   get unitCount(): number {
     return this.#executor.unitCount;
+  }
+
+  /** As `unitCount`, but an async call and its continuation count as one. */
+  get startedUnitCount(): number {
+    return this.#executor.unitCount - this.#executor.continuationCount;
+  }
+
+  /** True while table updates that it has emitted wait for the disk. */
+  get isReadingDisk(): boolean {
+    return this.hasAsyncCalls && this.operators.some((each) => readsDisk(each) && this.hasPending(each));
   }
 
   get cachedUpdates(): number {

@@ -20,7 +20,7 @@ import { payloadBytesMax, refusalOf } from "../runtime/topics/record-limits.ts";
 import { AppSchemas } from "../schemas/app-schemas.ts";
 import { type Part, registeredParts } from "../schemas/schema-codecs.ts";
 import { withIdsInPrefixes } from "../schemas/schema-input.ts";
-import { textOf, withTimestamp } from "../state/entry.ts";
+import { decodeEntry, textOf, withTimestamp } from "../state/entry.ts";
 import { EntryStore } from "../state/entry-store.ts";
 import type { Store } from "../state/store.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
@@ -225,7 +225,8 @@ export class StreamsDriver {
   }
 
   #restore<T extends TableStore | EntryStore>(store: T): T {
-    for (const { key, value } of this.#entries.get(store.spec.name)?.values() ?? []) store.load(key, value);
+    for (const { key, value } of this.#entries.get(store.spec.name)?.values() ?? [])
+      store.load(decodeEntry(store.spec, key, value));
     return store;
   }
 

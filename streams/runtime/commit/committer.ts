@@ -152,8 +152,9 @@ export class Committer {
     await round.save(disk);
     keepDrops();
     // Lookups fill the cache of a store that never changes, too.
-    const entriesMax = Math.ceil(settings.cacheEntries / Math.max(1, tasks.all.length));
-    for (const { state } of tasks.running) for (const store of state.stores) store.trim(entriesMax);
+    const caches = tasks.running.flatMap(({ state }) => state.stores.flatMap(({ cache }) => cache ?? []));
+    if (caches.reduce((sum, { cachedCount }) => sum + cachedCount, 0) > settings.cacheEntries)
+      for (const cache of caches) cache.evict();
     onCommitted(round);
   }
 }

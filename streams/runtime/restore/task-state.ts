@@ -3,8 +3,15 @@
 
 import { StreamsError } from "../../errors.ts";
 import type { AppSchemas } from "../../schemas/app-schemas.ts";
-import { diskKeyOf, entryKeyOfDisk, timeOfEntryKey, withTimestamp } from "../../state/entry.ts";
-import { EntryStore } from "../../state/entry-store.ts";
+import {
+  decodeEntry,
+  diskKeyOf,
+  type Entry,
+  entryKeyOfDisk,
+  timeOfEntryKey,
+  withTimestamp,
+} from "../../state/entry.ts";
+import { type DiskEntry, EntryStore, type RangeDisk } from "../../state/entry-store.ts";
 import type { DiskChange, StateDisk } from "../../state/state-disk.ts";
 import {
   decodeJson,
@@ -21,7 +28,7 @@ import {
 } from "../../state/state-keys.ts";
 import type { Store, StoreChange } from "../../state/store.ts";
 import type { StoreSpec } from "../../state/store-spec.ts";
-import { TableStore } from "../../state/table-store.ts";
+import { type StoreDisk, TableStore } from "../../state/table-store.ts";
 import type { UndoLog } from "../../state/undo-log.ts";
 import type { RecordHeader } from "../../task/record-view.ts";
 import { type EntryBytes, StoredSchemas } from "./stored-schemas.ts";
@@ -73,7 +80,7 @@ export class StoreReplica {
   readonly #progressKey: Uint8Array;
   readonly #schemas: StoredSchemas | null;
   #progress: StoreProgress;
-  #loaded: (readonly [Uint8Array, Uint8Array])[] = [];
+  #loaded: Entry[] = [];
   #store: Store | null = null;
   #lease: Lease | null = null;
 
@@ -242,38 +249,55 @@ export class StoreReplica {
     if (!this.spec.isResident) return;
     const { expiredBefore } = this.#progress;
     const first = expiredBefore === null ? this.#prefix : expiredRange(this.#prefix, expiredBefore)[1];
-    const loaded: (readonly [Uint8Array, Uint8Array])[] = [];
-    for await (const chunk of this.disk.entries(first, endOf(this.#prefix)))
-      for (const entry of chunk) loaded.push(entry);
-    if (this.#schemas !== null) {
-      const entries = loaded
-        .values()
-        .map(
-          ([key, value]): EntryBytes => [
-            entryKeyOfDisk(this.spec, key.subarray(this.#prefix.length)),
-            value.subarray(8),
-          ],
-        );
-      await this.#schemas.fetch(this.changelogId, entries, signal);
+    const loaded: Entry[] = [];
+    // Each chunk is decoded as it arrives, which neither blocks the event loop nor keeps a second copy.
+    for await (const chunk of this.disk.entries(first, endOf(this.#prefix))) {
+      if (!lease.isValid || signal?.aborted) return;
+      const keyOf = (key: Uint8Array): Uint8Array =>
+        entryKeyOfDisk(this.spec, key.subarray(this.#prefix.length));
+      if (this.#schemas !== null) {
+        const entries = chunk.map(([key, value]): EntryBytes => [keyOf(key), value.subarray(8)]);
+        await this.#schemas.fetch(this.changelogId, entries, signal);
+      }
+      for (const [key, value] of chunk) loaded.push(this.#decode(keyOf(key), value));
     }
     if (lease.isValid) this.#loaded = loaded;
   }
 
-  open<T extends TableStore | EntryStore>(
-    create: (disk: { get(key: Uint8Array): Uint8Array | null }) => T,
-  ): T {
-    const store = create({ get: (key) => this.disk.get(withPrefix(this.#prefix, key)) });
-    const entries = this.#loaded;
-    this.#loaded = [];
-    this.#store = store;
+  #decode(key: Uint8Array, value: Uint8Array): Entry {
     try {
-      for (const [key, value] of entries)
-        store.load(entryKeyOfDisk(this.spec, key.subarray(this.#prefix.length)), value);
+      return decodeEntry(this.spec, key, value);
     } catch (error) {
       const text = `the store ${this.spec.name} has undecodable entries: ${(error as Error).message}`;
       const advice = "rename the operator, or start from scratch with: ottla streams reset";
       throw new StreamsError("CHANGED_TOPOLOGY", `${text}; ${advice}`, error);
     }
+  }
+
+  async #range(prefix: Uint8Array, first: Uint8Array, count: number): Promise<DiskEntry[]> {
+    const base = withPrefix(this.#prefix, prefix);
+    const found: DiskEntry[] = [];
+    for await (const chunk of this.disk.entries(withPrefix(base, first), endOf(base))) {
+      for (const [key, value] of chunk) found.push([key.subarray(base.length), value.subarray(8)]);
+      if (found.length >= count) break;
+    }
+    return found.slice(0, count);
+  }
+
+  open<T extends TableStore | EntryStore>(create: (disk: StoreDisk & RangeDisk) => T): T {
+    const store = create({
+      get: (key) => {
+        try {
+          return this.disk.get(withPrefix(this.#prefix, key));
+        } catch (error) {
+          return throwUnreadable(error);
+        }
+      },
+      range: (prefix, first, count) => this.#range(prefix, first, count).catch(throwUnreadable),
+    });
+    for (const entry of this.#loaded) store.load(entry);
+    this.#loaded = [];
+    this.#store = store;
     if (this.#progress.expiredBefore !== null) store.expire(this.#progress.expiredBefore);
     return store;
   }
@@ -353,10 +377,15 @@ export class StoreReplica {
     return stretches[count]!.offset;
   }
 
-  /** Evicts the least recently used entries from the store's cache. */
-  trim(entriesMax: number): void {
-    if (this.#store instanceof TableStore) this.#store.trim(entriesMax);
+  /** Null unless the store is open and caches entries that are on disk. */
+  get cache(): TableStore | null {
+    return this.#store instanceof TableStore && !this.spec.isResident ? this.#store : null;
   }
+}
+
+function throwUnreadable(error: unknown): never {
+  const text = `the state folder cannot be read: ${(error as Error).message}`;
+  throw new StreamsError("STATE_UNUSABLE", `${text}; the state is safe in the changelogs`, error);
 }
 
 /** Returns 0 if no record has the expiry header. */
@@ -404,6 +433,6 @@ export class TaskState {
 
   entryStore(spec: StoreSpec, undo: UndoLog): EntryStore {
     const replica = this.#find(spec);
-    return replica.open(() => new EntryStore(replica.spec, undo));
+    return replica.open((disk) => new EntryStore(replica.spec, undo, disk));
   }
 }
