@@ -11,6 +11,8 @@ export interface Marks {
   own?: string;
   /** The branches of the primitives in it. */
   items?: ItemMarks;
+  /** The bytes that a whole value was read from, if Streams may have to store those instead. */
+  origin?: Uint8Array;
 }
 
 /** Null until the first mark, so that most programs never look one up. */

@@ -41,6 +41,10 @@ export type CodecRecipe =
       readonly kind: "json";
       readonly schemas: readonly (StandardSchemaV1 | null)[];
       readonly hasBigints?: boolean;
+      /** Set if a schema can return bigints: its output for a JSON text, with exact integers. */
+      readonly read?: ((json: Uint8Array) => unknown) | undefined;
+      /** True if the writers' schemas decide which types the values have. */
+      readonly isDynamic?: boolean;
     }
   | {
       readonly kind: "wrapper";

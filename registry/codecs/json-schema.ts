@@ -54,7 +54,7 @@ export function jsonSchema<Schema extends StandardSchemaV1 & StandardJSONSchemaV
     options,
   );
   // Streams stores decoded values as plain JSON, so that transforms do not run twice.
-  return withRecipe(codec, { kind: "json", schemas: [schema] });
+  return withRecipe(codec, { kind: "json", schemas: [schema], read: (json) => read(json, 0) });
 }
 
 const textOf = (text: string): SchemaText => ({ type: "JSON", text, imports: [] });

@@ -1,5 +1,5 @@
 // shell: the codec that reads records of any registered schema, for programs that have none of their own.
-import { ClientError, type Codec } from "../../client/core.ts";
+import { ClientError, type Codec, withRecipe } from "../../client/core.ts";
 import { schemaKeyOf } from "../../proto/schemas/framing.ts";
 import { dynamicFormats } from "../formats/dynamic-formats.ts";
 import { bindableCodec, framedDecoder, oncePerSchema, type PayloadReader } from "./schema-codec.ts";
@@ -20,7 +20,7 @@ const readerFor = oncePerSchema((writer): PayloadReader<unknown> => {
  * const legacy = topic("legacy", { value: registered() });
  */
 export function registered(): Codec<unknown, never> {
-  return bindableCodec<unknown, never>(name, (binding) => {
+  const codec = bindableCodec<unknown, never>(name, (binding) => {
     const decode = framedDecoder(name, binding, readerFor);
     const refusal = (): ClientError => {
       const text = `write to ${binding.topic}: registered() can only read; use a codec with a schema`;
@@ -39,4 +39,6 @@ export function registered(): Codec<unknown, never> {
       decode: (bytes, headers) => (bytes === null ? null : decode(bytes, headers)),
     };
   });
+  // It cannot write, so Streams stores what it has read as JSON.
+  return withRecipe(codec, { kind: "json", schemas: [null], isDynamic: true });
 }

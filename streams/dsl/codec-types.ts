@@ -32,7 +32,7 @@ export function codecFor(codec: NodeCodec, part: "key" | "value", operator: stri
  */
 export function internalCodec(codec: AnyCodec): AnyCodec {
   const recipe = recipeOf(codec);
-  if (recipe?.kind === "json") return decodedJson(recipe.schemas, recipe.hasBigints);
+  if (recipe?.kind === "json") return decodedJson(recipe);
   return recipe?.kind === "wrapper" ? recipe.wrap(internalCodec(recipe.inner)) : codec;
 }
 
@@ -80,9 +80,11 @@ function commonCodec(one: AnyCodec, other: AnyCodec): AnyCodec | null {
     return inner === null ? null : left.wrap(inner);
   }
   if (left?.kind === "json" && right?.kind === "json")
-    return decodedJson(
-      [...new Set([...left.schemas, ...right.schemas])],
-      left.hasBigints || right.hasBigints,
-    );
+    return decodedJson({
+      schemas: [...new Set([...left.schemas, ...right.schemas])],
+      hasBigints: left.hasBigints === true || right.hasBigints === true,
+      isDynamic: left.isDynamic === true || right.isDynamic === true,
+      read: left.read ?? right.read,
+    });
   return left?.kind === "primitive" && right?.kind === "primitive" && one.name === other.name ? one : null;
 }

@@ -2,6 +2,7 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { Decimal } from "../../base/decimal.ts";
 import { type Codec, int32, json, nullable, string } from "../../client/topics/codecs.ts";
 import { topic } from "../../client/topics/topic.ts";
 import { StreamsDriver } from "../testing/driver.ts";
@@ -111,8 +112,8 @@ describe("a schema's transform is applied once", () => {
 
   it("and a value that the schema cannot revive is refused", () => {
     const fromSeconds = json(schema((seconds: number) => ({ at: new Date(seconds * 1000) })));
-    expect(() => roundTrip(fromSeconds, { at: new Date(7) })).toThrow(
-      /its field "at" is an instance of Date.*give it a codec/,
+    expect(() => roundTrip(fromSeconds, { at: new URL("https://example.com") })).toThrow(
+      /its field "at" is an instance of URL.*give it a codec/,
     );
     const sets = json(schema((items: object) => new Set(Object.values(items))));
     expect(() => roundTrip(sets, new Set([1]))).toThrow("it is an instance of Set");
@@ -126,18 +127,34 @@ describe("a schema's transform is applied once", () => {
 
 describe("the default JSON codec", () => {
   it.each([
-    [new Date(0), "it is an instance of Date"],
+    [new Date(Number.NaN), "it is an instance of Date"],
     [{ tags: [1, new Set()] }, 'its field "tags[1]" is an instance of Set'],
     [{ a: { b: new Map() } }, 'its field "a.b" is an instance of Map'],
     [[Number.NaN], 'its field "[0]" is NaN'],
     [Number.POSITIVE_INFINITY, "it is Infinity"],
     [{ id: 1n }, "BigInt"],
-    [new Uint8Array(1), "it is an instance of Uint8Array"],
+    [new Uint16Array(1), "it is an instance of Uint16Array"],
     [new URL("https://example.com"), "it is an instance of URL"],
     [{ run: () => 1 }, 'its field "run" is a function'],
   ])("refuses what JSON would change: %#", (value, message) => {
     expect(() => jsonCodec.encode(value)).toThrow(message);
     expect(() => internal(json()).encode(value)).toThrow("give it a codec");
+  });
+
+  it("keeps the types that a schema can bring, wherever they are in a value", () => {
+    const part = fc.oneof(
+      fc.date({ noInvalidDate: true }),
+      fc.bigInt({ min: 2n ** 53n, max: 2n ** 64n }),
+      fc.uint8Array().map((bytes) => Buffer.from(bytes)),
+      fc.tuple(fc.bigInt(), fc.integer({ min: -9, max: 9 })).map((parts) => new Decimal(...parts)),
+    );
+    const others = fc.jsonValue().map((value) => JSON.parse(JSON.stringify(value)));
+    fc.assert(
+      fc.property(part, others, (part, other) => {
+        for (const codec of ["json", euros] as const)
+          for (const value of [part, [other, { part }]]) expect(roundTrip(codec, value)).toEqual(value);
+      }),
+    );
   });
 
   it("accepts all JSON values, undefined properties and data classes", () => {

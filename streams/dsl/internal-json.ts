@@ -1,15 +1,18 @@
 // core: JSON for stores and internal topics. Unlike `json()`, these codecs return from `decode` what `encode`
-// was given, and refuse a value for which they cannot guarantee that. The bytes are plain JSON.
-import type { StandardSchemaV1 } from "@standard-schema/spec";
+// was given, and refuse a value for which they cannot guarantee that. The bytes are plain JSON, or
+// tagged JSON for a value with a date, a decimal, bytes or a long integer that plain JSON would change.
+import { Decimal } from "../../base/decimal.ts";
 import {
   type Codec,
   formatProblem,
   parseExactly,
   parseJson,
+  type recipeOf,
   stringifyJson,
   validate,
   withRecipe,
 } from "../../client/core.ts";
+import { fromTagged, toTagged } from "./tagged-json.ts";
 
 /** A codec that lets a store keep some numbers without encoding them. */
 export interface NumberCodec extends Codec<unknown> {
@@ -17,47 +20,100 @@ export interface NumberCodec extends Codec<unknown> {
   holds(value: number): boolean;
 }
 
+/** What is known about the codecs that have decoded the values: see `CodecRecipe`. */
+export type JsonOrigin = Omit<Extract<NonNullable<ReturnType<typeof recipeOf>>, { kind: "json" }>, "kind">;
+
 const remedy = "use JSON values, or give it a codec with .codecs(...) or the operator's codec argument";
 const bigintRefusal =
   "it holds a BigInt, which the default codec of stores and internal topics cannot write; map it to a " +
   'string, or give it a codec with .codecs(...), such as json({ longIntegers: "bigint" })';
+/** Precedes tagged JSON. No JSON text starts with it, so an earlier release fails rather than misread it. */
+const taggedMark = 2;
 
 /** The default codec for keys and values that user functions return. */
 export const jsonCodec: NumberCodec = withRecipe<NumberCodec>(
   {
-    name: "json",
-    encode: (value) => {
-      // Serializing comes first because it detects cycles.
-      const bytes = serialize(value);
-      const loss = findLoss(value, false);
-      if (loss !== null) throw refusal(loss);
-      return bytes;
-    },
-    decode: parseJson,
+    ...withTaggedForm(encodePlain, parseJson, isReadType, false),
     holds: (value) => Number.isFinite(value) && !Object.is(value, -0),
   },
   { kind: "json", schemas: [null] },
 );
 
+function encodePlain(value: unknown): Uint8Array {
+  // Serializing comes first because it detects cycles.
+  const bytes = serialize(value);
+  const loss = findLoss(value, false);
+  if (loss !== null) throw refusal(loss);
+  return bytes;
+}
+
 /**
- * JSON for values that have already passed one of these schemas; null stands for a stream without a schema.
+ * What a new version of an input's schema can bring into a value without the compiler knowing. NaN is usually
+ * a mistake instead, and as a key, a small bigint would silently differ from the equal number.
+ */
+function isReadType(value: unknown): boolean {
+  if (typeof value === "bigint") return !Number.isSafeInteger(Number(value));
+  if (value instanceof Date) return !Number.isNaN(value.getTime());
+  return value instanceof Uint8Array || value instanceof Decimal;
+}
+
+/** Writes tagged JSON if `encode` refuses a value only for parts that pass `isTagged`. */
+function withTaggedForm(
+  encode: (value: unknown) => Uint8Array,
+  decode: (bytes: Uint8Array | null) => unknown,
+  isTagged: (part: unknown) => boolean,
+  needsMethods: boolean,
+): Codec<unknown> {
+  const encodeTagged = (value: unknown): Uint8Array | null => {
+    let hasTags = false;
+    const accepts = (part: unknown): boolean => {
+      hasTags = true;
+      return isTagged(part);
+    };
+    try {
+      if (findLoss(value, needsMethods, accepts) !== null || !hasTags) return null;
+      return Buffer.concat([Buffer.of(taggedMark), stringifyJson(toTagged(value, true))]);
+    } catch {
+      // It is cyclic.
+      return null;
+    }
+  };
+  return {
+    name: "json",
+    encode: (value) => {
+      try {
+        return encode(value);
+      } catch (error) {
+        const bytes = encodeTagged(value);
+        if (bytes === null) throw error;
+        return bytes;
+      }
+    },
+    decode: (bytes) =>
+      bytes?.[0] === taggedMark ? fromTagged(parseJson(bytes.subarray(1)), bytes.length) : decode(bytes),
+  };
+}
+
+/**
+ * JSON for values that have already passed one of the schemas; null stands for a stream without a schema.
  * Running a schema again would repeat its transforms, so it only serves to revive objects such as dates.
  */
-export function decodedJson(
-  schemas: readonly (StandardSchemaV1 | null)[],
-  hasBigints = false,
-): Codec<unknown> {
+export function decodedJson(origin: JsonOrigin): Codec<unknown> {
+  const { schemas, hasBigints = false, isDynamic = false, read } = origin;
   const revivers = schemas.filter((schema) => schema !== null);
-  if (revivers.length === 0 && !hasBigints) return jsonCodec;
+  if (revivers.length === 0 && !hasBigints && !isDynamic) return jsonCodec;
   const parse = hasBigints ? parseExactly : parseJson;
+  const writesBigints = hasBigints || read !== undefined;
+  // Each schema gets a copy of its own, because it may modify its input.
+  const validators = revivers.map((schema) => (bytes: Uint8Array) => validate(schema, parse(bytes)));
+  const readers = read === undefined ? validators : [read, ...(validators.length > 1 ? validators : [])];
   const decode = (bytes: Uint8Array | null): unknown => {
     let value = parse(bytes);
-    // Each schema gets a copy of its own, because it may modify its input.
-    for (const schema of revivers) value = revive(value, outputOf(schema, parse(bytes)), hasBigints);
+    for (const reader of readers) value = revive(value, outputOf(reader, bytes!), writesBigints);
     return value;
   };
   const encode = (value: unknown): Uint8Array => {
-    const bytes = serialize(value, hasBigints);
+    const bytes = serialize(value, writesBigints);
     const loss = findLoss(value, true);
     // After a merge, the schema of one stream might turn a string of another stream into a Date.
     if (loss === null && schemas.length === 1 && !hasBigints) return bytes;
@@ -65,7 +121,9 @@ export function decodedJson(
     if (changed !== null) throw refusal(changed);
     return bytes;
   };
-  return withRecipe({ name: "json", encode, decode }, { kind: "json", schemas, hasBigints });
+  const isTagged = (part: unknown): boolean =>
+    isReadType(part) || (isDynamic && (typeof part === "number" || typeof part === "bigint"));
+  return withRecipe(withTaggedForm(encode, decode, isTagged, true), { ...origin, kind: "json" });
 }
 
 function serialize(value: unknown, hasBigints = false): Uint8Array {
@@ -78,9 +136,9 @@ function serialize(value: unknown, hasBigints = false): Uint8Array {
 }
 
 /** Undefined if the schema rejects the input. */
-function outputOf(schema: StandardSchemaV1, input: unknown): unknown {
+function outputOf(read: (bytes: Uint8Array) => unknown, bytes: Uint8Array): unknown {
   try {
-    return validate(schema, input);
+    return read(bytes);
   } catch {
     return undefined;
   }
@@ -114,21 +172,21 @@ interface Loss {
 }
 
 /** `undefined` is tolerated: optional properties are too common to refuse. */
-function findLoss(value: unknown, needsMethods: boolean): Loss | null {
+function findLoss(value: unknown, needsMethods: boolean, accepts?: (part: unknown) => boolean): Loss | null {
   if (typeof value === "string" || typeof value === "boolean" || value === null || value === undefined)
     return null;
-  if (typeof value === "number") return Number.isFinite(value) ? null : { path: "", value };
+  if (typeof value === "number" && Number.isFinite(value)) return null;
   if (!isObjectOrArray(value) || !(isPlain(value) || isDataInstance(value, needsMethods)))
-    return { path: "", value };
+    return accepts?.(value) === true ? null : { path: "", value };
   if (Array.isArray(value)) {
     for (let index = 0; index < value.length; index++) {
-      const loss = findLoss(value[index], needsMethods);
+      const loss = findLoss(value[index], needsMethods, accepts);
       if (loss !== null) return within(value, String(index), loss);
     }
     return null;
   }
   for (const name of Object.keys(value)) {
-    const loss = findLoss(value[name], needsMethods);
+    const loss = findLoss(value[name], needsMethods, accepts);
     if (loss !== null) return within(value, name, loss);
   }
   return null;

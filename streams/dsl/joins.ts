@@ -290,6 +290,7 @@ export function joinByForeignKey(
       ...store,
       name: `${name}-subscribers`,
       key: subscriberKeyCodec,
+      embeddedKey: rightSide.key,
       value: subscriptionCodec,
       isResident: false,
     },

@@ -6,6 +6,7 @@
 import { schemaCodecOf } from "../schemas/schema-codecs.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import { copyBytes, copyValue } from "../task/copy-value.ts";
+import type { RecordHeader } from "../task/record-view.ts";
 import {
   type AnyCodec,
   type Operator,
@@ -74,6 +75,30 @@ function versionerOf(
   return (value, key) => {
     const foreignKey = foreignKeyOf(copyValue(value), copyValue(key));
     return foreignKey === null ? null : versionOf(rightKey.encode(foreignKey)!);
+  };
+}
+
+/**
+ * The responses to an update of a right entry have this header, with a hash of its key. They carry the
+ * versions of stored subscriptions, which no longer match once a new version of the program reads the same
+ * left values differently, for example with another schema.
+ */
+const foreignKeyHeader = "ottla-foreign-key";
+
+function hashBytesOf(foreignKey: Uint8Array): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeBigUInt64BE(versionOf(foreignKey));
+  return bytes;
+}
+
+/** Returns whether the current response is an update of the right entry that a left value refers to. */
+function updateCheckOf(task: TaskContext, join: ForeignKeyJoin): (value: unknown, key: unknown) => boolean {
+  const foreignKeyOf = tableFunction(join.label, join.foreignKey);
+  const rightKey = task.codecs.internal(join.right.key, "key");
+  return (value, key) => {
+    const hash = task.record.headers.find((header) => header.key === foreignKeyHeader)?.value ?? null;
+    const foreignKey = hash === null ? null : foreignKeyOf(copyValue(value), copyValue(key));
+    return foreignKey !== null && hashBytesOf(rightKey.encode(foreignKey)!).equals(hash!);
   };
 }
 
@@ -162,6 +187,7 @@ export function responseReceiveOperator(input: Operator, join: ForeignKeyJoin): 
       const setResult = resultsOf(task, join, next);
       const results = task.tableStore(join.results);
       const read = left.view(task, "emitted");
+      const isUpdateFor = updateCheckOf(task, join);
       const versionFor = versionerOf(task, join);
       const superseded = supersededOf(task, join);
       const leftKey = task.codecs.internal(left.key, "key");
@@ -176,6 +202,8 @@ export function responseReceiveOperator(input: Operator, join: ForeignKeyJoin): 
         }
         const earlier = superseded?.answer(leftKey.encode(key)!, version) ?? null;
         if (earlier !== null) return setResult(key, earlier, right, timestamp);
+        if (task.tolerate("earlier", () => isUpdateFor(entry.value, key)) === true)
+          return setResult(key, entry.value, right, time);
         if (!task.isReplaying) return;
         // The response may have been in time before the crash, so the committed result is emitted again.
         const result = results.find(key);
@@ -190,17 +218,22 @@ function subscribersOf(task: TaskContext, { subscribers }: ForeignKeyJoin): Subs
   return task.shared(subscribers, () => new Subscribers(task, task.entryStore(subscribers)));
 }
 
-type WriteResponse = (to: ForeignKeySubscription, right: unknown, timestamp: number) => void;
+type WriteResponse = (
+  to: ForeignKeySubscription,
+  right: unknown,
+  timestamp: number,
+  headers?: readonly RecordHeader[],
+) => void;
 
 /** Writes to the partition of the left entry. A right value that cannot be sent counts as absent. */
 function responseWriter(task: TaskContext, join: ForeignKeyJoin, age: "new" | "earlier"): WriteResponse {
   const write = task.writer(outputOf(join.responses));
   const encode = internalEncoderOf(task, join.label, join.left.key, responseCodec(join.right.value));
-  return ({ leftKey, leftPartition, version }, right, timestamp) => {
+  return ({ leftKey, leftPartition, version }, right, timestamp, headers = []) => {
     const send = (value: unknown): true => {
       const response: ForeignKeyResponse = { version: version!, right: value };
       const encoded = encode(null, response, timestamp, task.record).value;
-      write({ key: leftKey, value: encoded, timestamp, partition: leftPartition });
+      write({ key: leftKey, value: encoded, timestamp, headers, partition: leftPartition });
       return true;
     };
     if (task.tolerate(age, () => send(right)) === null) send(null);
@@ -250,10 +283,11 @@ export function responseSendOperator(join: ForeignKeyJoin): OperatorDefinition {
         if (old === outOfOrder) return;
         const foreignKey = copyBytes(rightKey.encode(key)!);
         const right = copyValue(value);
+        const headers = [{ key: foreignKeyHeader, value: hashBytesOf(foreignKey) }];
         const encode = () => ({ key: foreignKey, value: null });
         const send = (page: readonly ForeignKeySubscription[]): void => {
           const run = (): void => {
-            for (const subscription of page) respond(subscription, right, timestamp);
+            for (const subscription of page) respond(subscription, right, timestamp, headers);
           };
           task.emit({ name: responses.name, timestamp, isTableUpdate: true, run, encode });
         };

@@ -5,6 +5,7 @@
 import type { Clock } from "../../base/ports/clock.ts";
 import { hasClientCode } from "../../client/core.ts";
 import { codecFor } from "../dsl/codec-types.ts";
+import { toTagged } from "../dsl/tagged-json.ts";
 import { StreamsError } from "../errors.ts";
 import { otherVersionText } from "../runtime/group/member-data.ts";
 import { Position } from "./key-order.ts";
@@ -17,7 +18,6 @@ import {
   readLookupResponse,
   readScanResponse,
   toBase64,
-  toTagged,
   writeMessage,
 } from "./query-protocol.ts";
 import type { QueryRoute } from "./query-routes.ts";

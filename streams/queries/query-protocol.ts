@@ -7,7 +7,7 @@
 //   400 malformed   401 wrong token   409 another topology   413 too large
 //   422 the query failed   503 try again
 import { asBuffer } from "../../base/as-buffer.ts";
-import { StreamsError } from "../errors.ts";
+import { fromTagged, toTagged } from "../dsl/tagged-json.ts";
 import type { QueryTarget, TargetId } from "./query-target.ts";
 
 export interface QueryRequest {
@@ -126,45 +126,11 @@ export function fromBase64(text: string): Uint8Array {
   return Buffer.from(text, "base64");
 }
 
+/** Plain JSON would turn a Date into a string, but only when the key happens to be on another instance. */
 export function encodeValue({ value: codec }: QueryTarget, value: unknown): string {
   return typeof codec === "string" ? JSON.stringify(toTagged(value)) : toBase64(codec.encode(value)!);
 }
 
 export function decodeValue({ value: codec }: QueryTarget, text: string): unknown {
   return typeof codec === "string" ? fromTagged(JSON.parse(text)) : codec.decode(fromBase64(text));
-}
-
-/**
- * For values without a codec: bounds, and the results of `mapValues` and of joiners. Plain JSON would turn a
- * Date into a string, but only when the key happens to be on another instance. Class instances arrive as
- * plain objects.
- */
-export function toTagged(value: unknown): unknown {
-  if (value === undefined) return ["undefined"];
-  if (typeof value === "bigint") return ["bigint", String(value)];
-  if (typeof value === "number" && !Number.isFinite(value)) return ["number", String(value)];
-  if (typeof value !== "object" || value === null) return value;
-  if (value instanceof Date) return ["date", toTagged(value.getTime())];
-  if (value instanceof Uint8Array) return ["bytes", toBase64(value)];
-  if (value instanceof Map) return ["map", toTagged([...value])];
-  if (value instanceof Set) return ["set", toTagged([...value])];
-  if (Array.isArray(value)) return ["array", value.map(toTagged)];
-  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, toTagged(field)]));
-}
-
-export function fromTagged(value: unknown): unknown {
-  if (typeof value !== "object" || value === null) return value;
-  if (!Array.isArray(value))
-    return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, fromTagged(field)]));
-  const [tag, content] = value;
-  if (tag === "undefined") return undefined;
-  // Parsing a bigint takes quadratic time.
-  if (tag === "bigint" && isText(content) && content.length <= 10_000) return BigInt(content);
-  if (tag === "number") return Number(content);
-  if (tag === "date") return new Date(fromTagged(content) as number);
-  if (tag === "bytes" && isText(content)) return fromBase64(content);
-  if (tag === "map") return new Map(fromTagged(content) as [unknown, unknown][]);
-  if (tag === "set") return new Set(fromTagged(content) as unknown[]);
-  if (tag === "array" && Array.isArray(content)) return content.map(fromTagged);
-  throw new StreamsError("INVALID_OPTION", "a query message contains a malformed value");
 }

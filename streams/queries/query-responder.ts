@@ -5,6 +5,7 @@ import { messageOf } from "../../base/message-of.ts";
 import { hasClientCode } from "../../client/core.ts";
 import { codecFor } from "../dsl/codec-types.ts";
 import type { Graph } from "../dsl/graph.ts";
+import { fromTagged } from "../dsl/tagged-json.ts";
 import { StreamsError } from "../errors.ts";
 import type { AppSchemas } from "../schemas/app-schemas.ts";
 import { Position } from "./key-order.ts";
@@ -12,7 +13,6 @@ import { type LocalQueries, unavailable } from "./local-queries.ts";
 import {
   encodeValue,
   fromBase64,
-  fromTagged,
   keyBytesMax,
   type LookupRequest,
   type QueryRequest,

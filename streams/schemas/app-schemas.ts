@@ -29,6 +29,7 @@ import {
 import { SchemaGate } from "./schema-gate.ts";
 import { SchemaInput } from "./schema-input.ts";
 import { type Place, type SchemaUses, schemaUsesOf } from "./schema-uses.ts";
+import { notingOrigins, usingOrigins } from "./value-origins.ts";
 
 type Bound = BoundCodec<unknown, unknown>;
 
@@ -123,11 +124,15 @@ export class AppSchemas implements TaskCodecs {
     const bind = (part: Part): AnyCodec =>
       isInternal ? this.internal(source[part], part) : this.external(source[part], topic, part);
     const isKeyed = [...this.#uses.keyedSources.values()].some((sources) => sources.has(source));
+    const noting = (inner: AnyCodec): AnyCodec => {
+      const bound = this.external(inner, topic, "value");
+      return this.#uses.writers.has(inner) ? notingOrigins(bound, () => this.#idOf(inner)) : bound;
+    };
     return new SchemaInput({
       gate: this.gate,
       topic,
       key: bind("key"),
-      value: bind("value"),
+      value: isInternal ? bind("value") : replaceSchemaCodec(source.value, noting),
       headerParts: isInternal ? [] : registeredParts(source),
       keyId: isKeyed && isPartitioned && !isInternal ? this.#idOf(source.key) : null,
     });
@@ -183,11 +188,12 @@ export class AppSchemas implements TaskCodecs {
     });
     const { bound, codec: gated } = this.#bind(codec, home ?? own, schemas);
     const codecFor = (part: Part): AnyCodec => ({ ...gated, encode: encoderFor(part, gated.encode) });
+    const value = usingOrigins(notingOrigins(codecFor("value"), () => schemas.writerId));
     const binding = {
       bound,
       codec: gated,
       schemas,
-      byPart: { key: codecFor("key"), value: codecFor("value") },
+      byPart: { key: codecFor("key"), value },
     };
     this.#internal.set(codec, binding);
     return binding;
@@ -302,8 +308,9 @@ export class AppSchemas implements TaskCodecs {
   withKeyIds(plan: Plan): Plan {
     const internalTopics = plan.internalTopics.map((topic) => {
       const { store, layout } = topic;
-      if (store === null || layout === null || schemaCodecOf(store.key) === null) return topic;
-      return { ...topic, layout: { ...layout, keySchemaId: this.#idOf(store.key) } };
+      const key = store?.embeddedKey ?? store?.key;
+      if (key === undefined || layout === null || schemaCodecOf(key) === null) return topic;
+      return { ...topic, layout: { ...layout, keySchemaId: this.#idOf(key) } };
     });
     return { ...plan, internalTopics };
   }

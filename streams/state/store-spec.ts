@@ -10,6 +10,8 @@ export interface StoreSpec {
   readonly kind: "table" | "windows" | "sessions" | "records";
   readonly key: Codec<unknown, unknown>;
   readonly value: Codec<unknown, unknown>;
+  /** The codec of another table's keys, if their bytes are part of this store's keys. */
+  readonly embeddedKey?: Codec<unknown, unknown>;
   /** True if all entries stay in memory. Otherwise they are read from disk on demand. */
   readonly isResident: boolean;
   /** True if each entry holds the history of its key. */

@@ -30,7 +30,7 @@ function start(fixture: Fixture, app: Streams, options: Partial<StreamsOptions> 
 }
 
 describe("with the brokers' registry", { timeout: 60_000 }, () => {
-  it("instances answer each other's queries, or say that a codec may not write", async () => {
+  it("instances answer each other's queries, even if a codec may not write", async () => {
     await using fixture = await Fixture.open();
     const app = new Streams("app");
     const strict = avro({ ...userSchema, doc: "not registered" }, { register: false });
@@ -59,15 +59,10 @@ describe("with the brokers' registry", { timeout: 60_000 }, () => {
     }, pollOptions);
     const all = names.map((name) => [name, { name }]);
     const read = (table: (typeof tables)[number]) => Array.fromAsync(one.findRange(table));
-    for (const table of [...tables.slice(0, 3), mapped]) {
+    for (const table of [...tables, mapped]) {
       await vi.waitFor(async () => expect(await read(table)).toMatchObject(all), pollOptions);
       for (const name of names) expect(await other.find(table, name)).toMatchObject({ name });
     }
-    // Such a table may lie entirely in one instance.
-    const readBoth = (at: number) =>
-      Promise.all([one, other].map((each) => Array.fromAsync(each.findRange(tables[at]!))));
-    await expect(readBoth(3)).rejects.toThrow(/registered\(\) can only read/);
-    await expect(readBoth(4)).rejects.toMatchObject({ code: "STEP_FAILED" });
   });
 
   it.for([user, zodUser, protoUser])("seeds a table with $name keys and values", async (codec) => {

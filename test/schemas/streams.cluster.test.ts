@@ -2,7 +2,9 @@
 // away.
 
 import { describe, expect, it, vi } from "vitest";
-import { type Codec, string, topic } from "../../client/index.ts";
+import { z } from "zod";
+import { Decimal } from "../../base/decimal.ts";
+import { type Codec, json, string, topic } from "../../client/index.ts";
 import { avro } from "../../registry/index.ts";
 import { Streams } from "../../streams/index.ts";
 import { guarantees, pollOptions } from "../streams/cluster/runtime-fixture.ts";
@@ -76,6 +78,56 @@ describe("evolution", { timeout: 60_000 }, () => {
       expect(streams.registry.call("GET", "/subjects/users-value/versions/2").status).toBe(404);
     },
   );
+
+  const joining = (left: AnyCodec, right: AnyCodec, { key = string() as AnyCodec, name = "teams" } = {}) => {
+    const app = new Streams("app");
+    const teams = app.table(topic("teams", { key, value: right as Codec<object> }), { name });
+    const joined = app.table(topic("users", { key: string(), value: left as Codec<User> })).join(teams, {
+      name: "joined",
+      foreignKey: (user) => user.team,
+      join: (user, team) => ({ ...user, ...team }),
+    });
+    return { app, joined };
+  };
+
+  it("joined rows follow their right entry after the program reads the left ones differently", async () => {
+    await using streams = await StreamsFixture.open(["users", "teams"], 2);
+    const shape = z.object({ team: z.string() });
+    await streams.send(topic("users", { ...text, value: json() }), "ada", ada);
+    for (const [leader, left] of Object.entries({ Bob: shape, Cy: shape.extend({ name: z.string() }) })) {
+      const { app, joined } = joining(json(left), json());
+      await using running = streams.start(app);
+      await streams.send(topic("teams", { ...text, value: json() }), "red", { leader });
+      await vi.waitFor(() => expect(running.get(joined, "ada")).toMatchObject({ leader }), pollOptions);
+    }
+  });
+
+  it("a value that the program's schema has no room for is joined and restored", async () => {
+    await using streams = await StreamsFixture.open(["users", "teams"], 2);
+    const [narrow, wide] = [2, 4].map((scale) => {
+      const type = { type: "bytes", logicalType: "decimal", precision: 9, scale };
+      return avro(JSON.stringify({ type: "record", name: "Team", fields: [{ name: "budget", type }] }));
+    });
+    const team = { budget: Decimal.parse("1.2345") };
+    await streams.send(topic("teams", { ...text, value: wide! }), "red", team);
+    for (const key of ["ada", "bob"]) {
+      const { app, joined } = joining(v1, narrow!);
+      await using running = streams.start(app);
+      await streams.send(topic("users", { ...text, value: v1 }), key, ada);
+      for (const each of ["ada", key])
+        await vi.waitFor(() => expect(running.get(joined, each)).toEqual({ ...ada, ...team }), pollOptions);
+    }
+  });
+
+  it("a new schema of the right keys prevents a start, even if their table is renamed", async () => {
+    await using streams = await StreamsFixture.open(["users", "teams"]);
+    const running = streams.start(joining(v1, v1, { key: id }).app);
+    await running.ready();
+    await running.close();
+    expect(await streams.problems(joining(v1, v1, { key: otherId, name: "renamed" }).app)).toEqual([
+      expect.stringMatching(/joined-subscribers .* key schema/),
+    ]);
+  });
 });
 
 describe("keys", { timeout: 60_000 }, () => {
