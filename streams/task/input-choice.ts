@@ -10,7 +10,7 @@ const never = Number.POSITIVE_INFINITY;
 /** Without `idleWaitMs`, this is how long a partition must be silent before stream time leaves it behind. */
 const silenceMinMs = 2_000;
 
-/** With this many records behind a stream that waits, the waits are what limits the throughput. */
+/** With this many records in each of two queues that take turns, their waits limit the throughput. */
 const backlogMin = 1_000;
 
 export interface IdleSettings {
@@ -272,12 +272,15 @@ export class InputChoice {
     this.heldBackMs.set(topic, head!.timestamp);
     this.hasNews = true;
     if (!isBehind || size < backlogMin) return;
-    const reason = `${topic} leads to its table, but must also stay in order with its stream`;
-    const advice = "so each record waits separately; if it may miss recent updates, set waitsForTable: false";
-    for (const stream of this.#queues)
-      if (this.#flow.before(this.#flow.awaited.get(stream.source) ?? []).has(source))
-        for (const { label } of this.#flow.waitingLookups(stream.source))
-          this.#deps.warn(`${label} is falling behind: ${reason}, ${advice}`);
+    const flow = this.#flow;
+    const reason = `its records wait one by one, because ${topic} feeds its table and must not overtake them`;
+    const advice = "if it may miss recent updates, set waitsForTable: false";
+    for (const stream of this.#queues) {
+      if (stream.size < backlogMin || !flow.before(flow.awaited.get(stream.source) ?? []).has(source))
+        continue;
+      for (const { label } of flow.waitingLookups(stream.source))
+        this.#deps.warn(`${label} is falling behind: ${reason}; ${advice}`);
+    }
   }
 
   /**

@@ -6,8 +6,11 @@ import { runOnCluster } from "../generated/cluster/run.ts";
 
 /** Between them, these have every fault and check that is required below. */
 const covering = [102, 104, 105, 109, 110, 112, 118, 128, 134, 137, 152];
-/** A pause must not count as the silence of a lagging partition, nor a join follow only one of its sides. */
-const regressions = [602_346_854, 1_863_878_013];
+/**
+ * A pause must not count as the silence of a lagging partition, nor a join follow only one of its sides, nor
+ * a lookup miss an update of a derived table.
+ */
+const regressions = [602_346_854, 1_863_878_013, 1_039];
 const seeds = [
   ...covering,
   ...regressions,
@@ -29,6 +32,7 @@ const required = [
   "crash with an open transaction",
   "instance ended by a refused write",
   "lagging partition",
+  "live input",
   "offsets lost",
   "offsets moved back",
   "offsets moved forward",

@@ -59,23 +59,25 @@ it.each(["atLeastOnce", "exactlyOnce"] as const)(
   },
 );
 
-it("finds its row, and stays in order with a merged stream that feeds its table", async () => {
+it("stays in order with a merged stream that feeds its table, and warns that this is slow", async () => {
   const fixture = await open();
-  const steps = Array.from({ length: 10 }, (_, at) => at);
+  const steps = Array.from({ length: 1_100 }, (_, at) => at);
   await fixture.send(
     steps.map((at) => ({ key: "k", value: `visit ${at}`, timestamp: 2 * at })),
     customers,
   );
   await fixture.send(steps.map((at) => ({ key: "k", timestamp: 2 * at + 1 })));
   const seen: string[] = [];
-  await fixture.start("a", (app) => {
+  const { logged } = await fixture.start("a", (app) => {
     const visits = app.stream(customers);
     const counts = visits.groupBy("by-key", (_value, key) => key, string()).count("counts");
     const orders = app.stream(input).leftJoin(counts, (_order, count) => `order after ${count}`);
     orders.merge(visits).forEach((text) => void seen.push(text));
   });
-  await fixture.until(() => seen.length === 20);
-  expect(seen).toEqual(steps.flatMap((at) => [`visit ${at}`, `order after ${at + 1}`]));
+  await fixture.until(() => seen.length >= 20);
+  const expected = steps.flatMap((at) => [`visit ${at}`, `order after ${at + 1}`]);
+  expect(seen).toEqual(expected.slice(0, seen.length));
+  expect(logged).toEqual([expect.stringContaining("is falling behind")]);
 });
 
 it.each([true, false])("with waitsForTable: %s, while the table is stuck", async (waitsForTable) => {
