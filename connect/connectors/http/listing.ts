@@ -142,7 +142,7 @@ export class SeenItems {
   advance(items: readonly Item[], direction: Direction | null, filtersByTime: boolean): Progress {
     if (items.length === 0) return { fresh: [], offset: null };
     if ([...(this.#above ?? []), ...items].filter((item) => !this.isPast(item)).length > recentMax) {
-      const problem = `Over ${recentMax} items are dated ahead, so new ones with earlier times may be missed.`;
+      const problem = `Over ${recentMax} items are dated ahead, so new ones may be missed.`;
       this.#flags.raise({ id: futureFlag, problem, set: [unitOption, "none"] });
     }
     const ordered = direction === "DESC" ? items.toReversed() : items;

@@ -67,7 +67,7 @@ export class Timestamps {
     const text = fieldText(value);
     const ms = this.ms(value);
     if (this.position(value) === null) {
-      const problem = `The timestamp ${quoted(text)} is not in ${pattern ?? "ISO 8601"}, so it is unreliable.`;
+      const problem = `The timestamp ${quoted(text)} does not fit ${pattern ?? "ISO 8601"}, and is unclear.`;
       if (ms !== null || pattern !== null)
         flags.raise({
           id: "time-format:items",
