@@ -1,7 +1,7 @@
 // core: the API for writing sources and sinks. A connector is the default export of a module:
 //
 //     export default source({ options: { url: text("The events") }, async *read({ options }) { ... } });
-import type { Schema } from "./data/schema.ts";
+import type { Data, Schema } from "./data/schema.ts";
 import type { Flags } from "./flags.ts";
 import type { OptionsOf, OptionTable } from "./options.ts";
 import type { SinkRecord } from "./record.ts";
@@ -30,6 +30,43 @@ export interface SourceRecord<Offset = SourceOffset> {
    * nested objects of an offset after yielding it.
    */
   readonly offset?: Offset;
+  /** The record gets this key and its partition after the transforms. Leave out `key` and `partition`. */
+  readonly rawKey?: RawKey;
+}
+
+/** A key as a topic has it. */
+export interface RawKey {
+  readonly partition: number;
+  readonly bytes: Uint8Array;
+  /** The headers that describe the bytes. */
+  readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[];
+}
+
+export interface WrittenKey extends RawKey {
+  /** As the key converter reads it, or the bytes if it cannot. */
+  readonly data: Data;
+  readonly offset: number;
+  readonly isTombstone: boolean;
+}
+
+export interface WrittenTopic {
+  /** The offsets of the first and the next record, by partition. */
+  readonly starts: readonly number[];
+  readonly ends: readonly number[];
+  /** True if the topic keeps the last record of each key for ever. */
+  readonly isOnlyCompacted: boolean;
+  /** The other sources of this worker group that have written to it. */
+  readonly otherWriters: readonly string[];
+}
+
+/** The topics of a source, in which it can look for keys that it should delete. */
+export interface WrittenTopics {
+  /** The topic that the transforms send a record to, or null if they drop or refuse it. */
+  topicOf(record: SourceRecord): string | null;
+  /** Waits until the yielded records are written. Resolves with null if the topic does not exist. */
+  describe(topic: string): Promise<WrittenTopic | null>;
+  /** Yields the keys between two offsets of each partition, in batches. */
+  keys(topic: string, from: readonly number[], to: readonly number[]): AsyncGenerator<readonly WrittenKey[]>;
 }
 
 /** What a running source or sink gets from its task. */
@@ -68,6 +105,13 @@ export interface SourceContext<Options = unknown, Offset = SourceOffset> extends
    * `errors.tolerance` is `all`. Yield an offset afterwards to move past it.
    */
   readonly reject: (reason: string) => void;
+  /**
+   * Sets the function that is called for a record that cannot be converted or written. If it returns true,
+   * the record is skipped and the task continues, so it should raise a flag and be able to read it again.
+   */
+  readonly onRefused?: (listener: (record: SourceRecord<Offset>, reason: string) => boolean) => void;
+  /** A preview and `tryOut` have none. */
+  readonly written?: WrittenTopics;
 }
 
 /** Error messages by option name. */

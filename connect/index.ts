@@ -13,6 +13,7 @@ export {
   type Connector,
   type ConnectorContext,
   type Problems,
+  type RawKey,
   type Sink,
   type SinkContext,
   type SinkDefinition,
@@ -25,6 +26,9 @@ export {
   type SourceRecord,
   sink,
   source,
+  type WrittenKey,
+  type WrittenTopic,
+  type WrittenTopics,
 } from "./connector.ts";
 export type { ContractChange, ContractChanges } from "./contract/change-model.ts";
 export {

@@ -10,6 +10,8 @@ import type { ConnectorStatus } from "./status.ts";
 import { connectorPath, requestWorker, type UrlOptions, workerOf } from "./worker-client.ts";
 
 const pollMs = 500;
+/** The request restarts the task. Until then, its status can still show an earlier failure. */
+const restartMs = 15_000;
 
 interface Offsets {
   readonly offsets: readonly { readonly offset: Readonly<Record<string, unknown>> }[];
@@ -23,7 +25,8 @@ export async function snapshot(
   const worker = await workerOf(options);
   const path = connectorPath(name);
   const status = () => requestWorker<ConnectorStatus>(worker, "GET", `${path}/status`);
-  const { state } = (await status()).connector;
+  const before = await status();
+  const { state } = before.connector;
   await requestWorker(worker, "POST", `/ottla${path}/snapshot`, { table });
   const report = (isFinished: boolean, text: string): void =>
     options.json
@@ -31,6 +34,7 @@ export async function snapshot(
       : print(visible(`the backfill of ${table} ${text}`));
   if (state === "PAUSED" || state === "STOPPED") return report(false, `starts when ${name} is resumed`);
   if (!options.wait) return report(false, "is scheduled");
+  const restartedMs = performance.now() + restartMs;
   using signals = new EndSignals();
   const ending = new AbortController();
   void signals.received.then(() => ending.abort());
@@ -39,10 +43,11 @@ export async function snapshot(
     const running = offsets.find(({ offset }) => offset.backfill !== undefined)?.offset;
     if (running === undefined) {
       if (offsets.some(({ offset }) => !offset.backfill_cancelled)) return report(true, "has finished");
-      const cause = offsets.length === 0 ? "its offsets were reset" : "the table is no longer captured";
+      const cause = offsets.length === 0 ? "its offsets were reset" : "of a problem that its status shows";
       throw new ClusterFailure(`a backfill of ${name} was cancelled, because ${cause}`);
     }
     const [task] = (await status()).tasks;
+    if (task?.trace && task.trace === before.tasks[0]?.trace && performance.now() < restartedMs) continue;
     const reason = task?.trace?.split("\n")[0];
     if (task?.state === "FAILED") {
       throw new ClusterFailure(`${reason}; the backfill continues when the task runs again`);

@@ -48,6 +48,8 @@ interface SourceSettings {
 export interface FrameworkSettings extends SinkSettings, SourceSettings {
   readonly tasksMax: number | "auto";
   readonly toleratesErrors: boolean;
+  /** True if `errors.tolerance=none` is set, rather than the default. */
+  readonly failsOnBadRecords: boolean;
   /** -1 is unlimited. */
   readonly retryTimeoutMs: number;
   readonly retryDelayMaxMs: number;
@@ -273,6 +275,7 @@ export function readFrameworkSettings(
   const settings: FrameworkSettings = {
     tasksMax: readTasksMax(values["tasks.max"], report),
     toleratesErrors,
+    failsOnBadRecords: !toleratesErrors && config["errors.tolerance"] !== undefined,
     retryTimeoutMs: values["errors.retry.timeout"],
     retryDelayMaxMs: values["errors.retry.delay.max.ms"],
     logsErrors: values["errors.log.enable"],

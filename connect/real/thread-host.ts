@@ -17,8 +17,7 @@ import type {
 import { TaskMetrics } from "../task/task-metrics.ts";
 
 /** The calls that a thread can make to its worker. */
-export interface WorkerCalls
-  extends Pick<TaskEvents, "loadOffsets" | "loadFeeds" | "loadFlags" | "storeFlag"> {
+export interface WorkerCalls extends Omit<TaskEvents, `on${string}`> {
   readonly loadToken: () => Promise<OAuthBearerToken>;
 }
 

@@ -55,6 +55,7 @@ async function main(): Promise<void> {
   const events = {
     loadOffsets: remote("loadOffsets"),
     loadFeeds: remote("loadFeeds"),
+    loadOtherWriters: remote("loadOtherWriters"),
     loadFlags: remote("loadFlags"),
     storeFlag: remote("storeFlag"),
     onRunning: () => send({ kind: "running" }),

@@ -13,7 +13,7 @@ import type { Feed } from "../connector.ts";
 import { orElse } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type { ConfigCommand, ConnectorEntry } from "../state/config-state.ts";
-import { flagRecord, type StoredFlag } from "../state/flag-table.ts";
+import { flagRecord } from "../state/flag-table.ts";
 import { topicRecord, type WorkName } from "../state/status-table.ts";
 import { ConnectState } from "./connect-state.ts";
 import { ConnectorJob } from "./connector-job.ts";
@@ -21,7 +21,7 @@ import { GroupAssignment, unitOf } from "./group-assignment.ts";
 import type { WorkerContext } from "./start-task.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import type { TaskHost } from "./task-host.ts";
-import { TaskJob } from "./task-job.ts";
+import { TaskJob, type TaskJobDeps } from "./task-job.ts";
 import { isPlannedFrom, partitionsOf, userSettingsOf } from "./task-plan.ts";
 
 const maintenanceMs = 1_000;
@@ -339,10 +339,7 @@ export class Herder {
   #taskJob(work: DesiredWork, task: number): TaskJob {
     const { host, env, settings } = this.#deps;
     const { connector, config, version, entry } = work;
-    const deps = {
-      ...this.#jobDeps(work),
-      host,
-      restartsFailed: this.#settingsOf(config)?.restartsFailed ?? true,
+    const link: TaskJobDeps["link"] = {
       loadOffsets: async () => {
         // The task has fenced its predecessor by now, and any later configuration will fence this task.
         await this.state.readConfigs();
@@ -354,16 +351,26 @@ export class Herder {
       loadFeeds: async () => this.#feeds(),
       // A task without flags does not wait for the offset topic, which a sink has no other use for.
       loadFlags: async () => (this.state.flags.of(connector).length > 0 ? this.state.flagsOf(connector) : []),
-      storeFlag: async (id: string, flag: StoredFlag | null) => {
+      storeFlag: async (id, flag) => {
         if (flag === null || !this.state.flags.has(connector, id))
           await this.state.writeOffsets([flagRecord(connector, id, flag)]);
       },
-      onTopic: (topic: string) => {
+      loadOtherWriters: async (topic) =>
+        this.state.configs.connectors
+          .map(({ name }) => name)
+          .filter((name) => name !== connector && this.kindOf(name) !== "sink")
+          .filter((name) => this.state.statuses.topicsOf(name).includes(topic)),
+      onTopic: (topic) => {
         if (!settings.policy.tracksTopics || this.state.statuses.topicsOf(connector).includes(topic)) return;
         this.state.writeStatuses([topicRecord(connector, topic, task, env.clock.wallMs())]).catch(() => {});
       },
     };
     const spec = { connector, task, config, partitions: partitionsOf(config) };
-    return new TaskJob(deps, spec, entry.target === "PAUSED");
+    const restartsFailed = this.#settingsOf(config)?.restartsFailed ?? true;
+    return new TaskJob(
+      { ...this.#jobDeps(work), host, link, restartsFailed },
+      spec,
+      entry.target === "PAUSED",
+    );
   }
 }

@@ -13,7 +13,8 @@ const rewordMs = 3_000;
 /** The interval for the time of progress. It is long, because each worker reads the topic at its start. */
 const progressMs = 60_000;
 
-export interface TaskJobDeps extends JobDeps, Omit<WorkerLink, "onRunning"> {
+export interface TaskJobDeps extends JobDeps {
+  readonly link: Omit<WorkerLink, "onRunning">;
   readonly host: TaskHost;
   readonly restartsFailed: boolean;
 }
@@ -63,7 +64,7 @@ export class TaskJob {
   }
 
   #start(): void {
-    const { env, host, loadOffsets, loadFeeds, loadFlags, storeFlag, onTopic } = this.#deps;
+    const { env, host } = this.#deps;
     this.#timer = null;
     this.#nextAttemptMs = null;
     this.#reported = { reason: null, atMs: 0 };
@@ -72,11 +73,7 @@ export class TaskJob {
     let hosted: HostedTask | null = null;
     const isCurrent = (): boolean => this.#hosted === hosted && !this.#isStopped;
     hosted = host.start(this.spec, this.#isPaused, {
-      loadOffsets,
-      loadFeeds,
-      loadFlags,
-      storeFlag,
-      onTopic,
+      ...this.#deps.link,
       onRunning: () => {
         if (!isCurrent()) return;
         env.log.info({ connector: this.spec.connector, task: this.spec.task }, "task started");

@@ -174,5 +174,5 @@ export function columnChange(earlier: KeyForm, form: KeyForm): "changed" | "unse
 
 export function differenceOf(form: KeyForm, earlier: KeyForm): string {
   if (!isForeign(earlier, form)) return "the schema of the keys has changed";
-  return `its keys (${earlier.encoding}) were written with another key.converter`;
+  return `the earlier keys (${earlier.encoding}) were written with another key.converter`;
 }

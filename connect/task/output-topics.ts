@@ -85,7 +85,7 @@ export class OutputTopics {
 
   /**
    * Resolves with the record to send once its topic exists. Rejects with StageError if it can never be
-   * written, and with ConfigError if the format of its key has changed.
+   * written.
    */
   async admit(given: ConvertedRecord): Promise<ConvertedRecord> {
     const { topic } = given;
@@ -178,7 +178,9 @@ export class OutputTopics {
 }
 
 function placed({ keys }: OpenTopic, record: ConvertedRecord): ConvertedRecord | null {
-  return record.key === null || keys === "unchecked" ? record : (keys?.place(record) ?? null);
+  return record.key === null || record.hasRawKey || keys === "unchecked"
+    ? record
+    : (keys?.place(record) ?? null);
 }
 
 function badRecord({ value }: ConvertedRecord, reason: string): StageError {

@@ -3,7 +3,7 @@
 import { schemaIdHeaders } from "../../proto/schemas/framing.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import type { RecordSteps } from "../config/record-steps.ts";
-import type { Sink, SourceRecord } from "../connector.ts";
+import type { RawKey, Sink, SourceRecord } from "../connector.ts";
 import type { Converter, ReadContext } from "../data/converter.ts";
 import { excerptText } from "../data/json-form.ts";
 import type { Data, Schema } from "../data/schema.ts";
@@ -33,6 +33,8 @@ export interface ConvertedRecord {
   readonly headers: RawHeader[] | undefined;
   readonly keySchema?: Schema | null;
   readonly valueSchema?: Schema | null;
+  /** True if the key's bytes were taken from the topic. */
+  readonly hasRawKey?: boolean;
 }
 
 /** A record as it was consumed. */
@@ -195,10 +197,10 @@ export class RecordPath {
   }
 
   /** Converts a record without transforming it. */
-  write(record: ConnectRecord): ConvertedRecord {
+  write(record: ConnectRecord, rawKey?: RawKey): ConvertedRecord {
     const { topic } = record;
     const { key, value, header } = this.#steps;
-    const headers: RawHeader[] = [];
+    const headers: RawHeader[] = rawKey === undefined ? [] : [...rawKey.headers];
     for (const item of record.headers) {
       // A schema header that was copied from another topic would describe other bytes.
       if (isSchemaHeader(item.key)) continue;
@@ -209,13 +211,16 @@ export class RecordPath {
     }
     return {
       topic,
-      partition: record.partition ?? undefined,
+      partition: rawKey?.partition ?? record.partition ?? undefined,
       timestamp: record.timestamp ?? undefined,
-      key: writePart(key, "key", { schema: record.keySchema, value: record.key }, topic, headers),
+      key:
+        rawKey?.bytes ??
+        writePart(key, "key", { schema: record.keySchema, value: record.key }, topic, headers),
       value: writePart(value, "value", { schema: record.valueSchema, value: record.value }, topic, headers),
       headers: headers.length === 0 ? undefined : headers,
       keySchema: record.keySchema,
       valueSchema: record.valueSchema,
+      hasRawKey: rawKey !== undefined,
     };
   }
 

@@ -4,22 +4,29 @@
 import type { Timer } from "../../base/ports/clock.ts";
 import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import { asError } from "../../client/core.ts";
-import type { Source, SourceContext, SourceOffset, SourcePartition, SourceRecord } from "../connector.ts";
-import { DataError, fullMessage } from "../errors.ts";
+import type {
+  RawKey,
+  Source,
+  SourceContext,
+  SourceOffset,
+  SourcePartition,
+  SourceRecord,
+} from "../connector.ts";
+import { ConfigError, DataError, fullMessage } from "../errors.ts";
 import type { ConnectRecord } from "../record.ts";
 import type { SharedContext } from "./connector-context.ts";
-import type { ErrorPolicy, Retries } from "./error-policy.ts";
+import type { Retries } from "./error-policy.ts";
 import type { OutputTopics } from "./output-topics.ts";
 import type { PauseGate } from "./pause-gate.ts";
 import { type ConvertedRecord, RecordPath } from "./record-path.ts";
 import { ReplayFilter } from "./replay-filter.ts";
-import type { SchemaWaits } from "./schema-waits.ts";
 import { copyOffset } from "./source-offsets.ts";
 import type { SourceWriter } from "./source-writers.ts";
 import { StageError } from "./stage-error.ts";
 import type { Stalls } from "./stalls.ts";
-import type { TaskDeps } from "./task.ts";
 import { countCall } from "./task-metrics.ts";
+import type { TopicDeps } from "./topic-keys.ts";
+import { writtenTopics } from "./written-topics.ts";
 
 /** Yield to the event loop after this many records. */
 const chunkMax = 1_000;
@@ -33,17 +40,12 @@ const stopShares = { reading: 0.2, storing: 0.5 };
 /** Null if a transform drops the record. */
 type Converting = ConvertedRecord | null | Promise<ConvertedRecord | null>;
 
-export interface SourceReaderDeps {
-  readonly task: TaskDeps;
+export interface SourceReaderDeps extends TopicDeps {
   readonly context: SharedContext;
   readonly writer: SourceWriter;
   readonly topics: OutputTopics;
-  readonly errors: ErrorPolicy;
   readonly stalls: Stalls;
-  readonly schemas: SchemaWaits;
   readonly gate: PauseGate;
-  /** Aborted when the task begins to stop. */
-  readonly stopping: AbortSignal;
   readonly onError: (error: Error) => void;
 }
 
@@ -61,6 +63,7 @@ export class SourceReader {
   readonly #reachedEnd = Promise.withResolvers<void>();
   readonly #notifications = new Set<Promise<void>>();
   #listener: ((offset: SourceOffset) => unknown) | null = null;
+  #onRefused: ((record: SourceRecord, reason: string) => boolean) | null = null;
   #running: Promise<void> = Promise.resolve();
   #offset: SourceOffset | null;
   #records: ConvertedRecord[] = [];
@@ -133,12 +136,16 @@ export class SourceReader {
     this.#notifications.add(done);
   }
 
+  async #drain(): Promise<void> {
+    this.#flush();
+    while (this.#blocked !== null) await this.#blocked;
+    await this.#deps.writer.drain();
+  }
+
   async #store(): Promise<void> {
-    const { task, writer } = this.#deps;
+    const { task } = this.#deps;
     const store = async (): Promise<void> => {
-      this.#flush();
-      while (this.#blocked !== null) await this.#blocked;
-      await writer.drain();
+      await this.#drain();
       await Promise.all(this.#notifications);
     };
     await withTimeout(task.env.clock, task.settings.policy.stopTimeoutMs * stopShares.storing, store());
@@ -177,6 +184,7 @@ export class SourceReader {
 
   #context(): SourceContext<never> {
     const { task, context, stalls, errors } = this.#deps;
+    this.#onRefused = null;
     return {
       ...context,
       signal: this.#ending.signal,
@@ -187,6 +195,10 @@ export class SourceReader {
       onStored: (listener) => {
         this.#listener = listener;
       },
+      onRefused: (listener) => {
+        this.#onRefused = listener;
+      },
+      written: writtenTopics(this.#deps, this.#path, () => this.#drain()),
       reject: (reason) => {
         const className = task.settings.type.name;
         const cause = new DataError(reason);
@@ -257,11 +269,18 @@ export class SourceReader {
   #convert(given: SourceRecord): Converting {
     const record = this.#path.fromSource(given);
     if (record === null) return null;
+    const { rawKey } = given;
     const ready = this.#path.readyToWrite(record);
-    return ready === undefined ? this.#path.write(record) : this.#writeWhenReady(record, ready);
+    return ready === undefined
+      ? this.#path.write(record, rawKey)
+      : this.#writeWhenReady(record, ready, rawKey);
   }
 
-  async #writeWhenReady(record: ConnectRecord, first: Promise<void>): Promise<ConvertedRecord> {
+  async #writeWhenReady(
+    record: ConnectRecord,
+    first: Promise<void>,
+    rawKey?: RawKey,
+  ): Promise<ConvertedRecord> {
     this.#awaitsSchema = true;
     try {
       for (let ready: Promise<void> | undefined = first; ready; ready = this.#path.readyToWrite(record)) {
@@ -275,11 +294,11 @@ export class SourceReader {
       this.#holdTimer.cancel();
       this.#startHoldTimer();
     }
-    return this.#path.write(record);
+    return this.#path.write(record, rawKey);
   }
 
-  async #takeSlowly({ offset }: SourceRecord, converting: Converting): Promise<void> {
-    const { topics, errors, stalls } = this.#deps;
+  async #takeSlowly(record: SourceRecord, converting: Converting): Promise<void> {
+    const { topics, stalls } = this.#deps;
     let converted: ConvertedRecord | null;
     try {
       converted = await converting;
@@ -287,11 +306,22 @@ export class SourceReader {
         converted = await stalls.during(`waiting for the topic ${converted.topic}`, topics.admit(converted));
       }
     } catch (error) {
-      if (!(error instanceof StageError)) throw error;
-      errors.skip(this.#located(error.details));
+      this.#skip(record, error);
       converted = null;
     }
-    this.#add(converted, offset);
+    this.#add(converted, record.offset);
+  }
+
+  /** Throws unless the source can read the record again later, or `errors.tolerance` lets it go. */
+  #skip(record: SourceRecord, error: unknown): void {
+    const { task, errors } = this.#deps;
+    const bad = error instanceof StageError ? this.#located(error.details) : null;
+    const isSchemaRefused =
+      error instanceof ConfigError && /^(key|value)\.converter$/.test(error.option ?? "");
+    const mayHoldBack = bad === null ? isSchemaRefused : !task.settings.failsOnBadRecords;
+    if (mayHoldBack && this.#onRefused?.(record, bad?.summary ?? fullMessage(error))) task.metrics.skipped++;
+    else if (bad !== null) errors.skip(bad);
+    else throw error;
   }
 
   #located(details: StageError["details"]): StageError {

@@ -164,8 +164,16 @@ export class SourceTask implements RunningTask {
     const writer = this.#writer(storedNames, producer, own);
     const errors = new ErrorPolicy(task, stalls, signal);
     const context = connectorContext(task, signal);
-    const shared = { task, errors, stalls, schemas: this.#schemas, stopping: signal };
-    const topics = new OutputTopics({ ...shared, admin, warn: context.warn });
+    const shared = {
+      task,
+      admin,
+      errors,
+      stalls,
+      schemas: this.#schemas,
+      stopping: signal,
+      warn: context.warn,
+    };
+    const topics = new OutputTopics(shared);
     const deps = { ...shared, context, writer, topics, gate: this.#gate, onError: this.#fail };
     for (const { key, partition, found } of partitions) {
       this.#readers.set(key, new SourceReader(deps, key, partition, found?.offset ?? null));

@@ -18,6 +18,8 @@ export interface WorkerLink extends FlagStore {
    */
   readonly loadOffsets: () => Promise<readonly StoredSourceOffset[]>;
   readonly loadFeeds: () => Promise<readonly Feed[]>;
+  /** The other sources that have written to a topic, as far as topics are tracked. */
+  readonly loadOtherWriters: (topic: string) => Promise<readonly string[]>;
   /** Called when the task has started. */
   readonly onRunning: () => void;
   /** Called for each topic that the task reads or writes. */

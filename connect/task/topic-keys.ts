@@ -1,5 +1,5 @@
-// shell: keeps each key of a topic on its partition when the key's serialization changes, or else stops the
-// task before the first such record. The topic's last records show how keys were serialized before the start.
+// shell: keeps each key of a topic on its partition when the key's serialization changes, or else flags
+// the topic. The topic's last records show how keys were serialized before the start.
 
 import { untilAborted } from "../../base/with-timeout.ts";
 import { hasBrokerCode, murmur2 } from "../../client/core.ts";
@@ -7,7 +7,6 @@ import { type AdminClient, ConsumerClient } from "../../client/shells.ts";
 import { connectionOf } from "../config/client-settings.ts";
 import type { Schema } from "../data/schema.ts";
 import { keyPrefixHeader } from "../data/schema-header.ts";
-import { ConfigError } from "../errors.ts";
 import type { ErrorPolicy } from "./error-policy.ts";
 import {
   columnChange,
@@ -25,7 +24,6 @@ import type { SchemaWaits } from "./schema-waits.ts";
 import type { TaskDeps } from "./task.ts";
 
 const sample = { partitions: 8, offsets: 20 };
-const option = "key.format.change.topics";
 const noSchema = {};
 
 export interface TopicDeps {
@@ -33,6 +31,7 @@ export interface TopicDeps {
   readonly admin: AdminClient;
   readonly errors: ErrorPolicy;
   readonly schemas: SchemaWaits;
+  /** Aborted when the task begins to stop. */
   readonly stopping: AbortSignal;
   readonly warn: (message: string) => void;
 }
@@ -108,7 +107,7 @@ export class TopicKeys {
     return { ...record, partition: hash % this.#partitions, headers: marked };
   }
 
-  /** Like `place`. Rejects with ConfigError if the record would leave older records of its key behind. */
+  /** Like `place`. Flags the topic if the record leaves older records of its key behind. */
   async check(record: ConvertedRecord): Promise<ConvertedRecord> {
     const { topic, key, keySchema, valueSchema, headers = [] } = record;
     for (const one of this.#unread) await this.#learn(one);
@@ -122,9 +121,8 @@ export class TopicKeys {
     const table = tableOf(keySchema, valueSchema);
     const changes = this.#tables.get(table)?.map((one) => columnChange(one, form)) ?? [];
     if (changes.length > 0 && !changes.includes(null)) {
-      if (changes.includes("changed"))
-        throw this.#refusal(topic, `a key column of ${table} has another type`);
-      return this.#placed(record)!;
+      if (!changes.includes("changed")) return this.#placed(record)!;
+      this.#flag(topic, `a key column of ${table} has another type`);
     }
     if (table !== undefined) this.#tables.set(table, [form]);
     if (valueSchema?.name !== undefined) this.#compared.add(keySchema ?? valueSchema);
@@ -133,21 +131,24 @@ export class TopicKeys {
 
   #checkForm({ topic, keySchema }: ConvertedRecord, form: KeyForm): void {
     const earlier = earlierForm(form, this.#forms) ?? form;
-    const canStay = !this.#isCompacted && form.layout !== null && form.layout === earlier.layout;
-    if (!canStay && !isSameForm(earlier, form)) throw this.#refusal(topic, differenceOf(form, earlier));
-    const isMoved = form.layout !== null && Buffer.compare(earlier.prefix, form.prefix) !== 0;
-    this.#prefixes.set(keySchema ?? noSchema, isMoved ? earlier.prefix : null);
-    this.#remember({ ...form, isOwn: true, prefix: earlier.prefix });
+    const canStay = form.layout !== null && form.layout === earlier.layout;
+    if ((!canStay || this.#isCompacted) && !isSameForm(earlier, form))
+      this.#flag(topic, differenceOf(form, earlier));
+    const { prefix } = canStay || isSameForm(earlier, form) ? earlier : form;
+    const isMoved = form.layout !== null && Buffer.compare(prefix, form.prefix) !== 0;
+    this.#prefixes.set(keySchema ?? noSchema, isMoved ? prefix : null);
+    this.#remember({ ...form, isOwn: true, prefix });
   }
 
-  #refusal(topic: string, difference: string): ConfigError {
-    const harm = this.#isCompacted ? "compaction would keep their old records" : "move to other partitions";
-    return new ConfigError(
-      `cannot write to ${topic}: ${difference}, so equal keys would get other bytes, ` +
-        `and ${harm}. Restore the key's format, or write to a new or emptied topic, and restart the ` +
-        `task. If no consumer needs the latest record of each key, add the topic to ${option}`,
-      option,
-    );
+  #flag(topic: string, difference: string): void {
+    const harm = this.#isCompacted ? "compaction keeps their old records" : "can move to other partitions";
+    this.#deps.task.flags.raise({
+      id: `key-format:${topic}`,
+      problem:
+        `In ${topic}, ${difference}, so equal keys get other bytes, and ${harm}. A consumer that needs ` +
+        "the latest record of each key can read an older one. If you have such consumers, send the data " +
+        "again to a new or emptied topic.",
+    });
   }
 
   async #learn(record: Keyed): Promise<void> {

@@ -50,7 +50,7 @@ case ${1:-} in
   databases) packages mariadbd:mariadb-server pg_createcluster:postgresql ;;
   servers)
     packages unzip:unzip openssl:openssl
-    for server in mysql seaweedfs opensearch hdfs; do bash test/connect/servers/install.sh $server >/dev/null || failed=1; done
+    for server in mysql postgres-18 seaweedfs opensearch hdfs; do bash test/connect/servers/install.sh $server >/dev/null || failed=1; done
     [ -z "${failed:-}" ]
     ;;
   disk-faults) packages fiu-run:fiu-utils strace:strace ;;

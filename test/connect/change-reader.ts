@@ -2,6 +2,7 @@
 import { expect } from "vitest";
 import type { SourceOffset, SourceRecord } from "../../connect/connector.ts";
 import { postgresChanges } from "../../connect/connectors/postgres-changes/postgres-changes.ts";
+import { type Flag, type Flags, unstoredFlags } from "../../connect/flags.ts";
 import { configTexts, requireOptions } from "../../connect/options.ts";
 import { type DatabaseServer, password, type TestDatabase } from "./servers/database-server.ts";
 
@@ -51,6 +52,7 @@ export class ChangeReader implements AsyncDisposable {
       stalled: (reason) => {
         this.stalled = reason;
       },
+      flags: fixture.flags,
       checkPath: () => {},
       reject: (reason) => expect.unreachable(reason),
       onStored: (listener) => {
@@ -91,6 +93,13 @@ export class ChangeReader implements AsyncDisposable {
     return [...before, ...(await this.until(isPast))];
   }
 
+  /** Reads until the flag is raised, and returns its problem. */
+  async flagged(id: string): Promise<string> {
+    const { flags, raised } = this.#fixture;
+    this.#taken = await this.until(() => flags.ids.has(id));
+    return raised.get(id)!.problem;
+  }
+
   async summaries(): Promise<string[]> {
     return (await this.drain()).map(summary);
   }
@@ -113,6 +122,9 @@ export class ChangeReader implements AsyncDisposable {
 export class ChangeFixture implements AsyncDisposable {
   readonly db: TestDatabase;
   readonly options: Options;
+  /** Every flag that has been raised, by id. `flags.ids` has those that still are. */
+  readonly raised = new Map<string, Flag>();
+  readonly flags: Flags = unstoredFlags((_problem, flag) => void this.raised.set(flag.id, flag));
 
   private constructor(db: TestDatabase, port: number) {
     this.db = db;

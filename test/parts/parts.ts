@@ -172,9 +172,16 @@ export const parts: readonly Part[] = [
   {
     name: "connectors",
     about: "each connector against its real server, also after an upgrade from the last release",
-    files: ["connect/**/*.server.test.ts", "test/connect/upgrade.test.ts"],
+    files: ["connect/**/*.server.test.ts", "test/connect/{upgrade,routine-work/routine-work}.test.ts"],
     needs: ["databases", "servers"],
     covers: ["connect/", "test/connect/"],
+  },
+  {
+    name: "postgres-18",
+    about: "the tests of postgres-changes, routine work included, against PostgreSQL 18",
+    command: ["bash", "test/connect/on-postgres-18.sh"],
+    needs: ["databases", "servers"],
+    covers: ["connect/connectors/postgres-changes/", "test/connect/routine-work/"],
   },
   {
     name: "connect-manual",

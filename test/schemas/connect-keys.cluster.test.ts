@@ -1,5 +1,5 @@
-// test: a source's keys stay on their partitions when their format changes, or the task stops. Timestamps
-// that a topic does not keep are reported.
+// test: a source's keys stay on their partitions when their format changes, or their topic is flagged.
+// Timestamps that a topic does not keep are reported.
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { Decimal } from "../../base/decimal.ts";
 import { type SourceRecord, source } from "../../connect/connector.ts";
@@ -63,9 +63,15 @@ async function start(topic: string, records: Given[], config: Config): Promise<v
   await worker.request("PUT", `/connectors/${topic}/resume`);
 }
 
-async function write(topic: string, records: Given[], config: Config = {}): Promise<void> {
+async function write(
+  topic: string,
+  records: Given[],
+  config: Config = {},
+  flags: string[] = [],
+): Promise<void> {
   await start(topic, records, config);
   await expect.poll(() => worker.offsets(topic)).toEqual([{ n: queues.get(topic)!.length }]);
+  expect((await worker.flags(topic)).map(({ id }) => id)).toEqual(flags);
 }
 
 it.each([
@@ -86,14 +92,14 @@ it.each<[string, number, Config, Config, Config, Given[]]>([
   ["from-avro", 3, {}, avro, {}, rows("int32")],
   ["from-envelope", 3, {}, envelope, { "key.converter": "StringConverter" }, rows("int32")],
   ["to-text", 3, {}, {}, {}, rows("string")],
-])("a key that cannot stay stops the task: %s", async (topic, partitions, configs, before, after, next) => {
+])("a key that cannot stay flags its topic: %s", async (topic, partitions, configs, before, after, next) => {
   await create(topic, partitions, configs);
   await write(topic, rows("int32"), before);
-  await start(topic, next, after);
-  await expect.poll(() => worker.state(topic)).toMatch(/^FAILED: cannot write to .*key.format.change.topics/);
-  expect(await recordsOf(cluster, topic)).toHaveLength(12);
-  await write(topic, [], { ...after, "key.format.change.topics": topic });
+  await write(topic, next, after, [`key-format:${topic}`]);
+  expect(await recordsOf(cluster, topic)).toHaveLength(24);
+  await worker.request("POST", `/ottla/connectors/${topic}/dismiss`, { flag: `key-format:${topic}` });
   await write(topic, next, after);
+  await write(topic, rows("int16"), { ...before, "key.format.change.topics": topic });
 });
 
 it("two tables share a topic although their plain JSON keys differ only in a field's type", async () => {
@@ -125,20 +131,13 @@ it.each<[string, Config, Given, Given]>([
   ["schemaless", {}, rowOf("t", 1, null, true), rowOf("t", "1", null, true)],
   ["extracted", plain, rowOf("t", 1, int, false), rowOf("t", "1", { type: "string" }, false)],
   ["enveloped", envelope, rowOf("t", 1, int, false), rowOf("t", "1", { type: "string" }, false)],
-])(
-  "a key column that changes its type stops the task, and its restart: %s",
-  async (topic, config, old, next) => {
-    await create(topic, 3);
-    for (const records of [[old, next], []]) {
-      await start(topic, records, config);
-      await expect
-        .poll(() => worker.state(topic))
-        .toMatch(/^FAILED: cannot write to .*key.format.change.topics/);
-    }
-    expect(new Set((await recordsOf(cluster, topic)).map(({ key }) => String(key))).size).toBe(1);
-    await write(topic, [], { ...config, "key.format.change.topics": topic });
-  },
-);
+])("a key column that changes its type flags its topic: %s", async (topic, config, old, next) => {
+  await create(topic, 3);
+  await write(topic, [old, next], config, [`key-format:${topic}`]);
+  await create(`${topic}-restarted`, 3);
+  await write(`${topic}-restarted`, [old], config);
+  await write(`${topic}-restarted`, [next], config, [`key-format:${topic}-restarted`]);
+});
 
 it("keys of two tables, and of a column that holds both numbers and text, share a topic", async () => {
   await create("loose", 3);

@@ -20,7 +20,7 @@ const chunksOf = (size: number): Options => ({ "snapshot.mode": "no_data", "snap
 function request(shop: ChangeFixture, table: string, offset: SourceOffset, more: Options = {}) {
   const options = requireOptions(postgresChanges.options, configTexts({ ...shop.options, ...more }));
   const { signal } = new AbortController();
-  return postgresChanges.definition.backfill!({ options, signal, table, offset });
+  return postgresChanges.definition.backfill!({ options, signal, table, offset, flags: shop.flags });
 }
 
 const started = async (shop: ChangeFixture, options: Options): Promise<SourceOffset> =>
@@ -218,7 +218,7 @@ describe("a backfill", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =>
     const waiting = run("t");
     await expect.poll(async () => JSON.stringify(await status())).toContain("the backfill waits");
     await worker.put("shop", { ...config, "table.exclude.list": "public.t" });
-    expect((await waiting).err).toContain("was cancelled, because the table is no longer captured");
+    expect((await waiting).err).toContain("a backfill of shop was cancelled");
   });
 
   it.each([false, true])("runs from the command line (exactly once: %s)", async (isExactlyOnce) => {

@@ -4,16 +4,30 @@
 // transaction's snapshot: after the changes that it has seen, and before the first one that it has not. So
 // a row never replaces a newer one, and the database needs neither a signal table nor a write privilege.
 //
-// Until it ends, every offset has {backfill, backfill_key, backfill_rows}. If one is cancelled, they have
-// {backfill_cancelled} until the next request.
+// A backfill with deletes then looks for stale keys in the table's topic, a page at a time.
+//
+// Until it ends, every offset has {backfill, backfill_key, backfill_rows}, and with deletes also
+// {backfill_deletes, backfill_mark}. If one is cancelled, they have {backfill_cancelled} until the next
+// request.
 import type { SourceContext, SourceOffset, SourceRecord } from "../../connector.ts";
 import { ConfigError, fullMessage, retriable } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
 import { readDefinitions } from "./catalog.ts";
+import { originAt } from "./change-events.ts";
+import { Deletes } from "./deletes.ts";
 import { hasSeen, readOffset, shortXid } from "./offsets.ts";
 import { parseLsn, type Tuple } from "./pgoutput.ts";
-import { sqlStateOf } from "./session.ts";
-import { beginSnapshot, lockTables, originAt, queryOf, rowsAfter, type TableQuery } from "./snapshot.ts";
+import { isLockTimeout, sqlStateOf } from "./session.ts";
+import {
+  beginSnapshot,
+  lockTables,
+  queryOf,
+  rowsAfter,
+  type TableQuery,
+  UnreadableTable,
+} from "./snapshot.ts";
+import type { Mark } from "./stale-keys.ts";
+import { flagId } from "./table-flags.ts";
 import { fullName, sqlName } from "./table-selection.ts";
 
 interface Chunk {
@@ -26,9 +40,8 @@ interface Chunk {
   readonly sees: (xid: number) => boolean;
 }
 
-/** The OIDs of the tables, starting with the one in progress. */
-const queueOf = (offset: SourceOffset): number[] =>
-  String(offset.backfill ?? "")
+const oidsIn = (field: unknown): number[] =>
+  String(field ?? "")
     .match(/\d+/g)
     ?.map(Number) ?? [];
 
@@ -39,14 +52,11 @@ export async function requestBackfill(
   offset: SourceOffset,
 ): Promise<SourceOffset> {
   const mode = capture.options["snapshot.mode"];
-  if (mode === "always")
-    throw new ConfigError("with snapshot.mode=always, a restart reads every table again");
   if (mode === "initial_only") throw new ConfigError("snapshot.mode=initial_only captures no changes");
   if (readOffset(offset).snapshot !== "complete" || readOffset(offset).position === null) {
     throw new ConfigError("the connector is not streaming yet; wait until its first snapshot has finished");
   }
-  const [standby] = await capture.session.query("SELECT WHERE pg_is_in_recovery()");
-  if (standby !== undefined) throw new ConfigError("a backfill needs the primary server, not a standby");
+  if (capture.server.isStandby) throw new ConfigError("a backfill needs the primary server, not a standby");
   const survey = await capture.survey();
   const targets = await capture.targets(survey);
   const exact = targets.filter(({ table }) => fullName(table) === name);
@@ -73,19 +83,22 @@ export async function requestBackfill(
     if (!/^(42|0A)/.test(sqlStateOf(error))) throw error;
     throw new ConfigError(`${name} cannot be read in chunks of its key: ${fullMessage(error)}`);
   });
-  // A table that is in progress starts again, because the request is for all of its rows.
-  const queue = queueOf(offset);
-  const { backfill_key: _key, backfill_rows: _rows, backfill_cancelled: _cancelled, ...rest } = offset;
+  const backfill = new Backfill(capture, { offset, log: () => {}, stalled: () => {} });
+  backfill.add(table.oid, capture.flags.ids.has(flagId("stale-rows", fullName(table))));
+  const { backfill_cancelled: _cancelled, ...fields } = backfill.fields;
   return {
-    ...(queue.length === 0 || queue[0] === table.oid ? rest : offset),
-    backfill: [...new Set([...queue, table.oid])].join(),
+    ...Object.fromEntries(Object.entries(offset).filter(([key]) => !key.startsWith("backfill"))),
+    ...fields,
   };
 }
 
-export class Backfill {
+export class Backfill implements AsyncDisposable {
   readonly #capture: Capture;
   readonly #context: Pick<SourceContext, "log" | "stalled">;
+  /** The OIDs of the tables, starting with the one in progress. */
   readonly #queue: number[];
+  /** Those whose stale rows are deleted. */
+  readonly #deleting: Set<number>;
   /** Transactions that may have been emitted. A chunk that does not see them all would undo their changes. */
   readonly #emitted = new Set<number>();
   #key: string | null;
@@ -93,6 +106,13 @@ export class Backfill {
   #isCancelled: boolean;
   #query: TableQuery | null = null;
   #chunk: Chunk | null = null;
+  /** Where the topic ended before the first row was read. */
+  #mark: Mark | null;
+  /** Set when all rows have been emitted, and the search for stale keys begins. */
+  #deletes: Deletes | null = null;
+  #isRead = false;
+  /** The name of the table in progress, once it has been found. */
+  #name = "";
   /** To be added to every offset. */
   fields: SourceOffset = {};
 
@@ -100,7 +120,9 @@ export class Backfill {
     const { offset } = context;
     this.#capture = capture;
     this.#context = context;
-    this.#queue = queueOf(offset);
+    this.#queue = oidsIn(offset.backfill);
+    this.#deleting = new Set(oidsIn(offset.backfill_deletes));
+    this.#mark = JSON.parse(String(offset.backfill_mark ?? null));
     this.#key = typeof offset.backfill_key === "string" ? offset.backfill_key : null;
     this.#rows = this.#key === null ? 0 : Number(offset.backfill_rows ?? 0);
     this.#isCancelled = offset.backfill_cancelled === true;
@@ -111,12 +133,67 @@ export class Backfill {
     const key = isResumable && this.#key !== null && { backfill_key: this.#key };
     this.fields = {
       ...(this.#queue.length > 0 && { backfill: this.#queue.join(), ...key, backfill_rows: this.#rows }),
+      ...(this.#deleting.size > 0 && { backfill_deletes: [...this.#deleting].join() }),
+      ...(this.#mark !== null && { backfill_mark: JSON.stringify(this.#mark) }),
       ...(this.#isCancelled && { backfill_cancelled: true }),
     };
   }
 
+  covers(oid: number, withDeletes: boolean): boolean {
+    return withDeletes ? this.#deleting.has(oid) : this.#queue.includes(oid);
+  }
+
+  /** A table that is in progress starts again, because the rows so far may be outdated. */
+  add(oid: number, withDeletes: boolean): void {
+    if (withDeletes) this.#deleting.add(oid);
+    if (!this.#queue.includes(oid)) this.#queue.push(oid);
+    if (this.#queue[0] === oid) this.#restart();
+    else this.#updateFields(this.#query?.isResumable ?? true);
+  }
+
+  /** Call it when all earlier records have been yielded. Returns records to emit at once, or null if idle. */
+  async step(): Promise<SourceRecord[] | null> {
+    try {
+      if (this.#isRead) return await this.#deleteSome();
+      return (await this.#readAhead()) ? [] : null;
+    } catch (error) {
+      // These concern only the table: a privilege, a type or its key is missing.
+      const isOfTable = /^(42|0A)/.test(sqlStateOf(error)) || error instanceof UnreadableTable;
+      if (!isOfTable) throw error;
+      await this.#capture.session.query("ROLLBACK");
+      const { flags } = this.#capture;
+      flags.raise({
+        id: flagId(this.#deleting.has(this.#queue[0]!) ? "stale-rows" : "outdated-rows", this.#name),
+        problem: `The backfill of ${this.#name} was cancelled: ${fullMessage(error)}`,
+        repair: flags.command("snapshot", this.#name),
+      });
+      this.#cancel();
+      return [];
+    }
+  }
+
+  #cancel(): void {
+    this.#isCancelled = true;
+    this.#nextTable();
+  }
+
+  async #deleteSome(): Promise<SourceRecord[]> {
+    const { format, table } = this.#query!.target;
+    this.#deletes ??= new Deletes(this.#capture, format, this.#mark!);
+    // A row whose event was left out would look stale.
+    const isSafe = !this.#capture.flags.ids.has(flagId("refused-rows", fullName(table)));
+    const records = isSafe ? await this.#deletes.next() : null;
+    if (records !== null) return records;
+    const { hasSeveralForms } = this.#deletes;
+    if (isSafe) this.#deletes.settleFlags();
+    this.#nextTable();
+    // The delete of an old key may have removed the same row under its new one.
+    if (hasSeveralForms) this.add(table.oid, false);
+    return [];
+  }
+
   /** Returns whether it has read a chunk, which `take` hands out when the stream gets there. */
-  async readAhead(): Promise<boolean> {
+  async #readAhead(): Promise<boolean> {
     if (this.#chunk !== null || this.#queue.length === 0) return false;
     const { session } = this.#capture;
     const query = await this.#currentQuery();
@@ -124,8 +201,8 @@ export class Backfill {
     await beginSnapshot(session);
     // Waiting for a lock would hold up the changes of all tables.
     await session.query("SET LOCAL lock_timeout = 200");
-    this.#chunk = await this.#read(query).catch((error: Error) => {
-      if (sqlStateOf(error.cause ?? error) !== "55P03") throw error;
+    this.#chunk = await this.#read(query).catch((error: unknown) => {
+      if (!isLockTimeout(error)) throw error;
       return null;
     });
     await session.query("ROLLBACK");
@@ -142,19 +219,25 @@ export class Backfill {
   async #currentQuery(): Promise<TableQuery | null> {
     if (this.#query !== null) return this.#query;
     const capture = this.#capture;
-    const survey = await capture.survey();
+    const survey = await capture.surveyIfUnlocked();
+    if (survey === null) return null;
     const target = (await capture.targets(survey)).find(({ table }) => table.oid === this.#queue[0]);
     if (target === undefined) {
       capture.warn(`A backfill was cancelled, because its table (OID ${this.#queue[0]}) is not captured.`);
-      this.#isCancelled = true;
-      this.#nextTable();
+      this.#cancel();
       return null;
     }
+    this.#name = fullName(target.table);
     const query = queryOf(capture, survey, target);
-    if (query.order.length === 0) {
-      throw new ConfigError(
-        `the backfill of ${fullName(target.table)} needs its key; restore it, or exclude the table`,
-      );
+    if (query.order.length === 0) throw new UnreadableTable("it has no key");
+    if (this.#key === null) capture.flags.clear(flagId("refused-rows", fullName(target.table)));
+    if (this.#mark === null && this.#deleting.has(target.table.oid)) {
+      const mark = query.isCustom
+        ? "its snapshot has a custom query"
+        : await Deletes.mark(capture, target.format);
+      if (typeof mark === "string") Deletes.flagUndeleted(capture, fullName(target.table), mark);
+      if (typeof mark === "string") this.#deleting.delete(target.table.oid);
+      else this.#mark = mark;
     }
     if (query.isCustom) {
       const name = fullName(target.table);
@@ -209,7 +292,7 @@ export class Backfill {
     if (chunk === null) return null;
     const { table, format } = chunk.query.target;
     if (chunk.rows.length > 0) this.#capture.known.admit(format, null);
-    const origin = { ...originAt({ lsn, partial: null }), snapshot: "incremental" } as const;
+    const origin = originAt(lsn, "incremental");
     const events = chunk.rows.map((row) => this.#capture.events.read(format, row, origin));
     this.#chunk = null;
     this.#key = chunk.key;
@@ -217,14 +300,29 @@ export class Backfill {
     if (chunk.key !== null) this.#updateFields(chunk.query.isResumable);
     else {
       this.#context.log(`finished the backfill of ${fullName(table)} after ${this.#rows} rows`);
-      this.#nextTable();
+      const { flags, options } = this.#capture;
+      flags.clear(flagId("outdated-rows", fullName(table)));
+      if (options["interval.handling.mode"] !== null)
+        flags.clear(flagId("rounded-intervals", fullName(table)));
+      this.#isRead = true;
+      if (this.#mark === null) this.#nextTable();
     }
     return events;
   }
 
   #nextTable(): void {
-    this.#queue.shift();
-    [this.#query, this.#key, this.#rows] = [null, null, 0];
+    this.#deleting.delete(this.#queue.shift()!);
+    this.#restart();
+  }
+
+  #restart(): void {
+    void this[Symbol.asyncDispose]();
+    [this.#query, this.#chunk, this.#key, this.#rows] = [null, null, null, 0];
+    [this.#mark, this.#deletes, this.#isRead] = [null, null, false];
     this.#updateFields(false);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#deletes?.[Symbol.asyncDispose]();
   }
 }

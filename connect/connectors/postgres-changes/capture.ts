@@ -1,7 +1,8 @@
 // Applies the configuration to the database's current tables. The snapshot, the stream and the
 // preview all get their table formats here.
 import { createHash, getHashes } from "node:crypto";
-import { ConfigError } from "../../errors.ts";
+import type { WrittenTopics } from "../../connector.ts";
+import { type Flags, unstoredFlags } from "../../flags.ts";
 import {
   readDefinitions,
   readLastOid,
@@ -9,24 +10,28 @@ import {
   readServer,
   readTables,
   readTypes,
+  readVersions,
   readWalEnd,
   type Server,
   type TableDefinition,
 } from "./catalog.ts";
-import { ChangeEvents } from "./change-events.ts";
+import { ChangeEvents, originAt } from "./change-events.ts";
 import type { ChangeOptions } from "./change-options.ts";
 import { ColumnRules, type Digests } from "./column-rules.ts";
 import { KnownTables } from "./known-tables.ts";
 import { type Ownership, readOwnership } from "./ownership.ts";
 import type { Relation } from "./pgoutput.ts";
 import { type Columns, type KnownTable, ProtectedColumns } from "./protected-columns.ts";
-import type { Session, SessionContext } from "./session.ts";
+import { isLockTimeout, type Session, type SessionContext } from "./session.ts";
+import { flagId } from "./table-flags.ts";
 import { type FormatContext, TableFormat, type TableSource } from "./table-format.ts";
 import {
   type CapturedTable,
   columnNames,
   fullName,
   lineageOf,
+  type Publication,
+  patternOf,
   type Survey,
   type Table,
   type TableName,
@@ -53,6 +58,8 @@ export class Capture {
   readonly session: Session;
   readonly options: ChangeOptions;
   readonly warn: (message: string) => void;
+  readonly flags: Flags;
+  readonly written: WrittenTopics | undefined;
   readonly server: Server;
   readonly ownership: Ownership;
   readonly known: KnownTables;
@@ -61,18 +68,25 @@ export class Capture {
   readonly protectedColumns: ProtectedColumns;
   /** Tables that wait to be published. They get their snapshot afterwards. */
   postponed: ReadonlySet<number> = new Set();
+  /** The server's timeline, which changes when a standby is promoted. */
+  timeline: number | null = null;
+  /** The latest format of each table, by name. */
+  readonly formats = new Map<string, TableFormat>();
   readonly #rules: ColumnRules;
   /** Dropped tables stay, because the stream may still have their changes. */
   readonly #tables = new Map<number, Table>();
   readonly #definitions = new Map<number, TableDefinition>();
   readonly #byTopic = new Map<string, TableFormat>();
   #captured: readonly CapturedTable[] = [];
+  #versions: Survey["versions"] = new Map();
 
   private constructor(session: Session, context: SessionContext, server: Server, ownership: Ownership) {
     const { options, warn, offset = {} } = context;
     this.session = session;
     this.options = options;
     this.warn = warn;
+    this.flags = context.flags ?? unstoredFlags(warn);
+    this.written = context.written;
     this.server = server;
     this.ownership = ownership;
     this.known = new KnownTables(options, offset);
@@ -91,28 +105,90 @@ export class Capture {
   async survey(): Promise<Survey> {
     const lastOid = await readLastOid(this.session);
     const tables = await readTables(this.session);
-    const publication = await readPublication(this.session, this.ownership.publication);
+    const publication = await readPublication(this.session, this.ownership, this.known.readsInserts);
     for (const [oid, table] of tables) this.#tables.set(oid, table);
     this.protectedColumns.noteTables([...tables.keys()]);
     const viaRoot = this.options["publish.via.partition.root"];
     this.#captured = this.selection.captured(tables, (table) =>
       publication === null ? viaRoot && this.selection.isSelected(table) : publication.tables.has(table.oid),
     );
+    this.#versions = await this.#readVersions(tables, publication);
     return {
       tables,
       publication,
       captured: this.#captured,
+      versions: this.#versions,
       // A table that was created between the two queries has been seen, too.
       lastOid: Math.max(lastOid, [...tables.keys()].at(-1) ?? 0),
       lsn: await readWalEnd(this.session),
     };
   }
 
+  /**
+   * Resolves with null if a table is locked: from version 16 on, listing a publication waits for its tables.
+   */
+  async surveyIfUnlocked(): Promise<Survey | null> {
+    await this.session.query("SET lock_timeout = 50");
+    const survey = await this.survey().catch((error: unknown) => {
+      if (!isLockTimeout(error)) throw error;
+      return null;
+    });
+    await this.session.query("SET lock_timeout = 0");
+    return survey;
+  }
+
+  async #readVersions(
+    tables: Survey["tables"],
+    publication: Publication | null,
+  ): Promise<Survey["versions"]> {
+    const groups = Map.groupBy(this.#captured, ({ target }) => target);
+    const oids = this.#captured.map(({ table }) => table.oid);
+    const versions = await readVersions(
+      this.session,
+      oids,
+      [...groups.keys()].map(({ oid }) => oid),
+    );
+    for (const [target, members] of groups) {
+      const version = versions.get(target.oid);
+      if (version === undefined) continue;
+      const filled = new Set(members.flatMap(({ table }) => versions.get(table.oid)?.filled ?? []));
+      const columns = this.#sent(version.columns, members, publication)
+        .filter(({ name }) => this.#rules.isCaptured(columnNames(lineageOf(target, tables), name)))
+        .map((column) => ({ ...column, isFilled: column.isGenerated || filled.has(column.name) }));
+      versions.set(target.oid, { ...version, columns });
+    }
+    return versions;
+  }
+
+  /** The columns that the stream has. Before version 18, generated columns are listed but not sent. */
+  #sent<Column extends { name: string; isGenerated: boolean }>(
+    columns: readonly Column[],
+    members: readonly CapturedTable[],
+    publication: Publication | null,
+  ): Column[] {
+    const listed = publication?.tables.get(members[0]!.publishedAs?.oid ?? 0)?.columns;
+    return columns.filter(({ name, isGenerated }) =>
+      isGenerated ? this.server.major >= 18 && listed?.includes(name) : (listed?.includes(name) ?? true),
+    );
+  }
+
+  /** An estimate, as of the last survey. */
+  rowsIn(oid: number): number {
+    const members = this.#captured.filter(({ target }) => target.oid === oid);
+    return members.reduce((sum, { table }) => sum + (this.#versions.get(table.oid)?.rows ?? 0), 0);
+  }
+
+  /** The topic that the table's deletes reach after the transforms, or null if there is none. */
+  topicOfDeletes(format: TableFormat): string | null {
+    const topics = this.events.remove(format, null, originAt(null)).map((it) => this.written?.topicOf(it));
+    return topics.find((topic) => topic) ?? null;
+  }
+
   async #formatContext(relations: readonly Pick<Relation, "columns">[]): Promise<FormatContext> {
     const oids = new Set(relations.flatMap(({ columns }) => columns.map(({ typeOid }) => typeOid)));
     const types = await readTypes(this.session, [...oids]);
-    const { options, warn, server } = this;
-    return { options, warn, types, moneyScale: server.moneyScale, rules: this.#rules, digests };
+    const { options, warn, flags, server } = this;
+    return { options, warn, flags, types, moneyScale: server.moneyScale, rules: this.#rules, digests };
   }
 
   async #define(tables: readonly TableName[]): Promise<void> {
@@ -140,12 +216,7 @@ export class Capture {
     const targets = groups.flatMap(([table, members]): Target[] => {
       const definition = this.#definitions.get(table.oid);
       if (definition === undefined) return [];
-      const listed = publication?.tables.get(members[0]!.publishedAs?.oid ?? 0)?.columns;
-      // Before version 18, generated columns are listed but not sent.
-      const sendsGenerated = Number.parseInt(this.server.version, 10) >= 18;
-      const columns = definition.columns.filter(({ name, isGenerated }) =>
-        isGenerated ? sendsGenerated && listed?.includes(name) : (listed?.includes(name) ?? true),
-      );
+      const columns = this.#sent(definition.columns, members, publication);
       const relation = { ...table, identity: definition.identity, columns };
       const lineage = lineageOf(table, tables);
       const protectedAs = this.#protectedAs(relation, lineage);
@@ -162,7 +233,9 @@ export class Capture {
       definition.columns.flatMap((column) => {
         const names = columnNames(lineageOf(table, tables), column.name);
         if (column.isGenerated && !relation.columns.includes(column) && this.#rules.isCaptured(names)) {
-          this.warn(`${names[0]} is not captured, because PostgreSQL does not publish generated columns.`);
+          this.warn(
+            `${names[0]} is not captured, because the publication does not send this generated column.`,
+          );
         }
         return names;
       }),
@@ -176,20 +249,27 @@ export class Capture {
     }
   }
 
-  /** Throws ConfigError if a mask cannot be applied, or another table has the same topic. */
+  /** Throws ConfigError if a mask cannot be applied. */
   #format(context: FormatContext, source: Omit<TableSource, "shape">): TableFormat {
     const name = fullName(source.target);
     const format = new TableFormat(context, { ...source, shape: this.known.shapeOf(name) });
     const other = this.#byTopic.get(format.topic) ?? format;
     const names = [name, fullName(other.target)];
-    const isAccepted = names.some((each) => this.options["accept.stale.rows"].includes(each));
-    if (names[1] !== name && other.target.oid !== format.target.oid && format.keySchema && !isAccepted) {
-      throw new ConfigError(
-        `${names.join(" and ")} share the topic ${format.topic}, where equal keys replace each other; ` +
-          "exclude one of them, or add it to accept.stale.rows",
-      );
+    const accepted = this.options["accept.stale.rows"];
+    const isShared = names[1] !== name && other.target.oid !== format.target.oid;
+    if (isShared && format.keySchema && !names.some((each) => accepted.includes(each))) {
+      this.flags.raise({
+        id: flagId("shared-topic", format.topic),
+        problem:
+          `${names.join(" and ")} share the topic ${format.topic}, where equal keys replace each other. ` +
+          "The repair excludes the first. If their keys differ, add one to accept.stale.rows instead.",
+        set: ["table.exclude.list", [...this.options["table.exclude.list"], patternOf(name)].join()],
+      });
     }
+    if (isShared && names.some((each) => accepted.includes(each)))
+      this.flags.clear(flagId("shared-topic", format.topic));
     this.#byTopic.set(format.topic, format);
+    this.formats.set(name, format);
     return format;
   }
 

@@ -3,7 +3,7 @@ import type { PostgresType } from "./column-types.ts";
 import { parseLsn, type RelationColumn, type ReplicaIdentity } from "./pgoutput.ts";
 import type { Session } from "./session.ts";
 import type { TableDetails } from "./table-format.ts";
-import type { Publication, Published, Table } from "./table-selection.ts";
+import type { Publication, Published, Table, TableVersion } from "./table-selection.ts";
 
 type ByOid<Row> = Map<number, Row>;
 const byOid = <Row extends { oid: number }>(rows: Row[]): ByOid<Row> =>
@@ -15,6 +15,10 @@ const lineage = (oid: string): string =>
 const isIdentityIndex = `i.indrelid = c.oid AND i.indimmediate
   AND CASE c.relreplident WHEN 'd' THEN i.indisprimary WHEN 'i' THEN i.indisreplident END`;
 
+/** From version 18 on, a replica identity must not have a generated column that is not published. */
+const generatedColumns = `FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '' AND NOT attisdropped
+  AND current_setting('server_version_num')::int >= 180000`;
+
 /** The tables that can be published, in order of their OIDs. With `oid`, only it and its ancestors. */
 export async function readTables(session: Session, oid: number | null = null): Promise<ByOid<Table>> {
   // Attaching a table rewrites the catalog rows of all its columns, but not those of the system columns.
@@ -25,6 +29,10 @@ export async function readTables(session: Session, oid: number | null = null): P
          SELECT FROM pg_attribute a JOIN pg_attribute s USING (attrelid) WHERE attrelid = c.oid
            AND s.attnum = -1 AND a.attnum > 0 AND a.xmin = s.xmin AND a.cmin = s.cmin) AS "isBornPartition",
        c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE ${isIdentityIndex}) AS "hasIdentity",
+       c.relreplident = 'f' AS "hasFullIdentity",
+       COALESCE((SELECT max(attgenerated::text) ${generatedColumns}), '') AS generated,
+       EXISTS (SELECT ${generatedColumns} AND EXISTS (
+         SELECT FROM pg_index i WHERE ${isIdentityIndex} AND attnum = ANY (i.indkey))) AS "hasGeneratedKey",
        EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) AS "hasKey",
        EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND ${identifiesRows}) AS "hasUniqueRows",
        (SELECT COALESCE(json_object_agg(a.attname, concat(a.attnum, t.typcategory)), '{}')
@@ -44,29 +52,76 @@ export async function readTables(session: Session, oid: number | null = null): P
   return byOid(tables);
 }
 
-export async function readPublication(session: Session, name: string): Promise<Publication | null> {
-  const [operations] = await session.query<Publication["operations"]>(
-    `SELECT pubinsert AS insert, pubupdate AS update, pubdelete AS delete, pubtruncate AS truncate
-     FROM pg_publication WHERE pubname = $1`,
-    [name],
+/** One statement reads everything, so that a new file and the column that caused it appear together. */
+export async function readVersions(
+  session: Session,
+  members: readonly number[],
+  targets: readonly number[],
+): Promise<ByOid<TableVersion>> {
+  const live = "FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped";
+  const versions = await session.query<TableVersion>(
+    `SELECT c.oid, relfilenode AS file, greatest(reltuples, pg_stat_get_live_tuples(c.oid))::float8 AS rows,
+       CASE WHEN NOT relispartition OR relpages > 0 THEN false
+         WHEN c.oid <> ALL (ARRAY(SELECT relation FROM pg_locks
+                                  WHERE mode = 'AccessExclusiveLock' AND relation IS NOT NULL))
+         THEN pg_relation_size(c.oid) = 0 END AS "isEmpty",
+       relpages = 0 OR pg_stat_get_live_tuples(c.oid) <
+         pg_stat_get_tuples_inserted(c.oid) - pg_stat_get_tuples_deleted(c.oid) AS "mayBeTruncated",
+       (SELECT COALESCE(json_agg(attname), '[]') ${live} AND atthasmissing) AS filled,
+       (SELECT COALESCE(json_agg(json_build_object(
+          'number', attnum, 'name', attname, 'type', concat(atttypid, '/', atttypmod),
+          'version', a.xmin::text, 'isGenerated', attgenerated <> '',
+          'labels', (SELECT json_agg(enumlabel ORDER BY e.oid) FROM pg_enum e, pg_type t
+                     WHERE t.oid = atttypid AND enumtypid IN (t.oid, t.typelem, t.typbasetype))
+        )), '[]') ${live} AND c.oid = ANY ($2::oid[])) AS columns
+     FROM pg_class c WHERE c.oid = ANY ($1::oid[] || $2::oid[])`,
+    [members, targets],
   );
-  if (operations === undefined) return null;
-  const rows = await session.query<{ oid: number }>(
-    `SELECT prrelid AS oid FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
-     WHERE pubname = $1`,
-    [name],
+  return byOid(versions);
+}
+
+export interface PublicationNames {
+  readonly publication: string;
+  /** Null unless the connector maintains its publications. */
+  readonly insertsPublication: string | null;
+  readonly slot: string;
+}
+
+/** Merges the two publications. `readsInserts` is true if the slot is known to be able to read the second. */
+export async function readPublication(
+  session: Session,
+  { publication: name, insertsPublication, slot }: PublicationNames,
+  readsInserts: boolean,
+): Promise<Publication | null> {
+  // Through JSON, because older servers lack some of the columns.
+  const [main] = await session.query<Omit<Publication, "tables" | "listed">>(
+    `SELECT pubviaroot AS "isViaRoot",
+       to_jsonb(p) ->> 'pubgencols' IS NOT DISTINCT FROM 's' AS "sendsGenerated",
+       json_build_object('insert', pubinsert, 'update', pubupdate, 'delete', pubdelete,
+         'truncate', pubtruncate) AS operations,
+       COALESCE((SELECT CASE WHEN NOT $4 AND EXISTS (
+           SELECT FROM pg_replication_slots WHERE slot_name = $3 AND age(catalog_xmin) >= age(i.xmin))
+         THEN 'newer than the slot' ELSE 'readable' END
+         FROM pg_publication i WHERE pubname = $2), 'missing') AS inserts
+     FROM pg_publication p WHERE pubname = $1`,
+    [name, insertsPublication, slot, readsInserts],
   );
-  const listed = rows.map(({ oid }) => oid);
-  // Through JSON, because servers before version 15 have neither column lists nor row filters.
+  if (main === undefined) return null;
+  const rows = await session.query<{ oid: number; name: string }>(
+    `SELECT prrelid AS oid, pubname AS name FROM pg_publication_rel JOIN pg_publication p ON p.oid = prpubid
+     WHERE pubname IN ($1, $2) ORDER BY pubname = $1`,
+    [name, insertsPublication],
+  );
+  const listed = new Map(rows.map((row) => [row.oid, row.name]));
   const tables = await session.query<Published & { oid: number }>(
     `SELECT c.oid, to_jsonb(p) -> 'attnames' AS columns, to_jsonb(p) ->> 'rowfilter' AS "rowFilter",
-       ${lineage("c.oid")} && $2::oid[] AS "isListed"
+       ${lineage("c.oid")} && $3::oid[] AS "isListed", pubname <> $1 AS "isInsertOnly"
      FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname
        JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename
-     WHERE p.pubname = $1`,
-    [name, listed],
+     WHERE pubname IN ($1, $2) ORDER BY pubname = $1`,
+    [name, main.inserts === "readable" ? insertsPublication : null, [...listed.keys()]],
   );
-  return { operations, tables: byOid(tables), listed: new Set(listed) };
+  return { ...main, tables: byOid(tables), listed };
 }
 
 export const walEnd =
@@ -164,6 +219,8 @@ export async function readTypes(session: Session, oids: number[]): Promise<ByOid
 
 export interface Server {
   readonly version: string;
+  readonly major: number;
+  readonly isStandby: boolean;
   readonly walLevel: string;
   readonly moneyScale: number;
 }
@@ -171,6 +228,7 @@ export interface Server {
 export async function readServer(session: Session): Promise<Server> {
   const [server] = await session.query<Server>(
     `SELECT current_setting('server_version') AS version, current_setting('wal_level') AS "walLevel",
+       current_setting('server_version_num')::int / 10000 AS major, pg_is_in_recovery() AS "isStandby",
        scale(0::money::numeric) AS "moneyScale"`,
   );
   return server!;

@@ -132,7 +132,14 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
     for (const statement of statements) await shop.db.sql(statement);
     records.push(...(await reader.drain()));
     const warnings = [...reader.warnings].join("\n");
-    return { records, summaries: records.map(summary), warnings, preview: await shop.preview(options) };
+    const flags = [...shop.flags.ids];
+    return {
+      records,
+      summaries: records.map(summary),
+      warnings,
+      flags,
+      preview: await shop.preview(options),
+    };
   }
 
   it.each(modes)("maps types alike in the snapshot and the stream, with %j", async (options, cases) => {
@@ -155,9 +162,6 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
     ["numeric(5,2)", "NaN", /decimal\.handling\.mode=string/],
     ["timestamp", "294276-01-01", /outside the range/],
     ["interval", "2000000000 days", /interval\.handling\.mode=string/],
-    ["interval", "1 month", /or numeric to count/],
-    ["varbit", "0010", /leading zeros; set accept\.lossy\.values/],
-    ["int[]", "[0:0]={1}", /bounds; set accept\.lossy\.values/],
     ["int[]", "{{1},{2}}", /several dimensions/],
   ])("refuses the %s %s by name, unless it may become null", async (type, text, remedy) => {
     await using shop = await ChangeFixture.create(
@@ -167,6 +171,21 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
     await expect(shop.preview()).rejects.toThrow(new RegExp(`public\\.t\\.c: .*${remedy.source}`));
     const [lenient] = await shop.preview({ "event.converting.failure.handling.mode": "warn" });
     expect(envelopeOf(lenient).after).toEqual({ c: null });
+  });
+
+  it.each([
+    ["interval", "1 month", 2_629_800_000_000, "rounded-intervals", { "interval.handling.mode": "numeric" }],
+    ["varbit", "0010", Uint8Array.of(2), "lossy-values", { "accept.lossy.values": true }],
+    ["int[]", "[0:0]={1}", [1], "lossy-values", { "accept.lossy.values": true }],
+  ])("flags what the %s %s loses, unless that is accepted", async (type, text, value, kind, accepted) => {
+    await using shop = await ChangeFixture.create(
+      server,
+      `CREATE TABLE t (c ${type}); INSERT INTO t VALUES ('${text}')`,
+    );
+    await shop.preview(accepted);
+    expect([...shop.flags.ids]).toEqual([]);
+    const [record] = await shop.preview();
+    expect([envelopeOf(record).after, [...shop.flags.ids]]).toEqual([{ c: value }, [`${kind}:public.t`]]);
   });
 
   it("has Debezium's envelope, source block and names", async () => {
@@ -233,7 +252,7 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
       expect(summaries.join()).toBe("r t 1,u t 1,u t 2,d t");
       expect(envelopeOf(records[3]).before).toEqual({ id: null, code: "a", note: null });
       expect(columnOf(records[3], "id").optional).toBe(true);
-      await expect(capture(setup, changes)).rejects.toThrow(/a delete from public\.t has no key/);
+      expect((await capture(setup, changes)).flags).toEqual(["stale-rows:public.t"]);
       const keyed = await capture(setup, changes, { "message.key.columns": "other.t:id;public.t:code" });
       expect(keyed.summaries.join()).toBe("r t a,u t a,u t a,d t a,- t a");
     });

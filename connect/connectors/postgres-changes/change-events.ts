@@ -2,10 +2,11 @@
 import type { SourceRecord } from "../../connector.ts";
 import { enumSchema } from "../../data/logical-types.ts";
 import { exactNumber, type Field, type Schema, type SchemaType } from "../../data/schema.ts";
-import { ConfigError } from "../../errors.ts";
+import { ConfigError, DataError } from "../../errors.ts";
 import { SchemaCache } from "../../transforms/field-entries.ts";
 import type { ChangeOptions } from "./change-options.ts";
 import type { RowMessage, Tuple } from "./pgoutput.ts";
+import type { StaleKey } from "./stale-keys.ts";
 import type { Row, TableFormat } from "./table-format.ts";
 
 type Operation = "r" | "c" | "u" | "d" | "t";
@@ -69,6 +70,12 @@ const transactionSchema: Schema = {
   ],
 };
 
+/** For an event that no change of the stream has caused. */
+export function originAt(lsn: bigint | null, snapshot: Origin["snapshot"] = "true"): Origin {
+  const nowMs = Date.now();
+  return { snapshot, lsn, previousLsn: null, xid: null, commitMicros: BigInt(nowMs) * 1_000n, nowMs };
+}
+
 function envelopeSchema(topic: string, row: Schema): Schema {
   return {
     type: "struct",
@@ -104,7 +111,12 @@ interface Change {
   readonly headers?: Readonly<Record<string, unknown>>;
 }
 
+/** On a truncate event, this tells ExtractNewRecordState that it loses nothing by dropping the event. */
+const deletesFollow = { "__ottla.deletes.follow": true };
+
 export class ChangeEvents {
+  /** Called for a row with a value that cannot be converted. Returns true if its events may be left out. */
+  onUnconvertible: (format: TableFormat, reason: string, isDelete: boolean) => boolean = () => false;
   readonly #options: ChangeOptions;
   readonly #version: string;
   readonly #skipped: ReadonlySet<string>;
@@ -116,19 +128,54 @@ export class ChangeEvents {
     this.#skipped = skippedOperations(options);
   }
 
-  get skipsTruncates(): boolean {
-    return this.#skipped.has("t");
+  get emitsTruncates(): boolean {
+    return this.#skipped.size > 0 && !this.#skipped.has("t");
   }
 
+  #converted(format: TableFormat, isDelete: boolean, convert: () => SourceRecord[]): SourceRecord[] {
+    try {
+      return convert();
+    } catch (error) {
+      const maySkip =
+        error instanceof DataError && this.#options["event.converting.failure.handling.mode"] !== "fail";
+      if (maySkip && this.onUnconvertible(format, error.message, isDelete)) return [];
+      throw error;
+    }
+  }
+
+  /** Returns a record without key and value if the row is left out. */
   read(format: TableFormat, row: Tuple, origin: Origin): SourceRecord {
-    return this.#record(format, { operation: "r", key: format.key(row), before: null, after: row }, origin);
+    const convert = (): SourceRecord[] => [
+      this.#record(format, { operation: "r", key: format.key(row), before: null, after: row }, origin),
+    ];
+    return this.#converted(format, false, convert)[0] ?? {};
   }
 
-  truncate(format: TableFormat, origin: Origin): SourceRecord[] {
-    return this.#records(format, { operation: "t", key: null, before: null, after: null }, origin);
+  truncate(format: TableFormat, origin: Origin, areDeletesSent: boolean): SourceRecord {
+    const headers = areDeletesSent && { headers: deletesFollow };
+    return this.#record(format, { operation: "t", key: null, before: null, after: null, ...headers }, origin);
+  }
+
+  /**
+   * The delete of a row that only its topic remembers. Without a key, it serves to try out the transforms.
+   */
+  remove(format: TableFormat, rawKey: StaleKey | null, origin: Origin): SourceRecord[] {
+    if (this.#skipped.has("d")) return [];
+    const event = this.#record(format, { operation: "d", key: null, before: null, after: null }, origin);
+    const value = { ...(event.value as Row), before: rawKey && format.rowWith(rawKey.fields) };
+    const record = { ...event, value, ...(rawKey && { rawKey }) };
+    return this.#options["tombstones.on.delete"]
+      ? [record, { ...record, value: null, valueSchema: null }]
+      : [record];
   }
 
   change(format: TableFormat, message: RowMessage, origin: Origin): SourceRecord[] {
+    const { before, after } = message;
+    const isDelete = after === null || (before !== null && format.changesKey(before, after));
+    return this.#converted(format, isDelete, () => this.#change(format, message, origin));
+  }
+
+  #change(format: TableFormat, message: RowMessage, origin: Origin): SourceRecord[] {
     const { operation, before } = message;
     const emit = (change: Change): SourceRecord[] => this.#records(format, change, origin);
     if (message.after === null) return emit({ operation, key: format.oldKey(before!), before, after: null });

@@ -12,6 +12,7 @@ import {
   oneOf,
   secret,
   text,
+  unset,
   unsupported,
 } from "../../options.ts";
 
@@ -30,6 +31,14 @@ function splitPatterns(given: string): readonly string[] {
 
 function patterns(help: string): Option<readonly string[]> {
   return { ...list(help, []), parse: splitPatterns };
+}
+
+/** Returns the patterns of the tables. */
+function fullIdentities(given: string): readonly string[] {
+  return splitPatterns(given).map((entry) => {
+    if (!/:\s*FULL$/i.test(entry)) throw new Error("a list of TABLE:FULL; set other identities yourself");
+    return entry.slice(0, entry.lastIndexOf(":"));
+  });
 }
 
 function matching<T>(option: Option<T>, pattern: RegExp, expected: string): Option<T | string> {
@@ -74,6 +83,11 @@ const replication = {
     /^[a-z0-9_]{1,63}$/,
     "up to 63 lowercase letters, digits and underscores",
   ),
+  "slot.failover": flag("Let standbys keep a copy of the slot. Requires PostgreSQL 17 or later.", false),
+  "replica.identity.autoset.values": {
+    ...patterns("Tables to give REPLICA IDENTITY FULL, as in public.log:FULL,audit\\..*:FULL."),
+    parse: fullIdentities,
+  },
   "offset.mismatch.strategy": oneOf(
     "What to do if the slot is ahead of the stored offset: trust_offset fails, the others warn and accept " +
       "the gap. trust_slot also rewinds to a slot that is behind.",
@@ -116,6 +130,10 @@ const snapshot = {
     "initial",
   ),
   "snapshot.fetch.size": integer("Number of rows to fetch at a time.", 1_000, { min: 1, max: 2_147_483_647 }),
+  "backfill.auto.max.rows": integer(
+    "A table with fewer rows is emitted again after a migration has changed its values. Others are flagged.",
+    100_000,
+  ),
   "snapshot.include.collection.list": patterns(
     "Snapshot only the captured tables that match these patterns.",
   ),
@@ -150,12 +168,15 @@ const events = {
   "topic.delimiter": text("Separates the parts of a topic name.", "."),
   "tombstones.on.delete": flag("Emit a tombstone after each delete event.", true),
   "skipped.operations": list(
-    "Operations to omit: c, u, d and t (truncate), or none. If it is not set, a truncate stops the task.",
+    "Operations to omit: c, u, d and t (truncate), or none. If it is not set, truncates are omitted.",
     [],
   ),
   "accept.stale.rows": list(
-    "Tables (schema.table), or single events as the error names them, that may leave stale rows downstream.",
+    "Tables (schema.table) whose rows may stay downstream after a truncate, a swap or a dropped partition.",
     [],
+  ),
+  "delete.stale.rows": patterns(
+    "Regular expressions for the tables whose stale rows are deleted downstream.",
   ),
   "accept.lossy.values": flag("Drop the lower bounds of arrays and the leading zeros of varbit.", false),
   "skip.messages.without.change": flag(
@@ -179,8 +200,8 @@ const events = {
   ),
   "interval.handling.mode": withoutDefault(
     oneOf(
-      "Intervals as microseconds (the default) or as ISO 8601 strings. Months stop the task unless it is " +
-        "set: numeric counts them as 30.4375 days.",
+      "Intervals as microseconds (the default) or as ISO 8601 strings. A month counts as 30.4375 days, " +
+        "which raises a flag unless this is set.",
       ["numeric", "string"],
     ),
   ),
@@ -191,10 +212,13 @@ const events = {
   ),
   "hstore.handling.mode": oneOf("How to represent hstore.", ["json", "map"], "json"),
   "include.unknown.datatypes": flag("Emit types without a mapping as binary data instead of strings.", false),
-  "event.converting.failure.handling.mode": oneOf(
-    "What to do with a value that its schema cannot hold. warn and skip replace it with null.",
-    ["fail", "warn", "skip"],
-    "fail",
+  "event.converting.failure.handling.mode": unset(
+    oneOf(
+      "What to do with a value that its schema cannot hold. warn and skip replace it with null. By " +
+        "default, its event is left out, and its table is flagged.",
+      ["fail", "warn", "skip"],
+      "fail",
+    ),
   ),
 };
 
@@ -229,13 +253,11 @@ const unimplemented = {
   "column.blacklist": renamed("column.exclude.list"),
   "table.ignore.builtin": ignored("System tables are never captured.", "true"),
   "slot.drop.on.stop": ignored("The slot is kept so that no change is lost. Drop it yourself.", "false"),
-  "slot.failover": unsupported("Create the slot yourself with failover enabled.", "false"),
   "slot.stream.params": unsupported("No further parameters are passed to pgoutput.", ""),
   "slot.max.retries": ignored(noRetryLimit),
   "slot.retry.delay.ms": ignored(noRetryLimit),
   "errors.max.retries": ignored(noRetryLimit, "-1"),
   "retriable.restart.connector.wait.ms": ignored(noRetryLimit),
-  "replica.identity.autoset.values": unsupported("Run ALTER TABLE ... REPLICA IDENTITY yourself.", ""),
   "flush.lsn.source": unsupported(alwaysConfirms, "true"),
   "lsn.flush.mode": unsupported(alwaysConfirms, "connector", "connector_and_driver"),
   "lsn.flush.timeout.*": ignored("Confirming an offset never blocks."),

@@ -46,6 +46,13 @@ export interface TypeContext {
   readonly moneyScale: number;
 }
 
+/** What a value can lose, although its schema holds the rest of it. */
+export type Loss = "months" | "leading zeros" | "array bounds";
+
+interface ColumnContext extends TypeContext {
+  readonly onLoss: (loss: Loss) => void;
+}
+
 export interface ColumnType {
   readonly schema: Schema;
   /** Throws DataError if the schema cannot hold the value. */
@@ -175,7 +182,7 @@ const intervalPattern =
 /** Debezium's month has 365.25 / 12 days. */
 const microsPer = [31_557_600_000_000n, 2_629_800_000_000n, 86_400_000_000n, 3_600_000_000n, 60_000_000n];
 
-function intervalType(options: ChangeOptions): ColumnType {
+function intervalType({ options, onLoss }: ColumnContext): ColumnType {
   const partsOf = (text: string): string[] | undefined =>
     intervalPattern
       .exec(text)
@@ -191,10 +198,7 @@ function intervalType(options: ChangeOptions): ColumnType {
   }
   const parse = (text: string): number | bigint => {
     const parts = partsOf(text);
-    if (options["interval.handling.mode"] === null && parts?.slice(0, 2).some((part) => part !== "0")) {
-      const remedy = "set interval.handling.mode=string, or numeric to count 30.4375 days";
-      throw new DataError(`a month has no fixed number of microseconds; ${remedy}`);
-    }
+    if (parts?.slice(0, 2).some((part) => part !== "0")) onLoss("months");
     if (parts !== undefined) {
       const seconds = Decimal.parse(parts[5]!).withScale(6).unscaled;
       const micros = microsPer.reduce((sum, unit, index) => sum + unit * BigInt(parts[index]!), seconds);
@@ -205,15 +209,10 @@ function intervalType(options: ChangeOptions): ColumnType {
   return { schema: debezium.microDuration, parse };
 }
 
-function requireLossy(options: ChangeOptions, what: string): void {
-  if (options["accept.lossy.values"]) return;
-  throw new DataError(`its schema has no room for ${what}; set accept.lossy.values=true to drop them`);
-}
-
-function bitsType(options: ChangeOptions, length: number, isVarying: boolean): ColumnType {
+function bitsType({ onLoss }: ColumnContext, length: number, isVarying: boolean): ColumnType {
   if (length === 1) return { schema: { type: "boolean" }, parse: (text) => text === "1" };
   const parse = (text: string): Uint8Array => {
-    if (isVarying && text.startsWith("0")) requireLossy(options, "leading zeros");
+    if (isVarying && text.startsWith("0")) onLoss("leading zeros");
     const bytes = bitsValue(text);
     // Like Java's BitSet, Debezium leaves out the high bytes that are zero.
     return bytes.subarray(0, bytes.findLastIndex((byte) => byte !== 0) + 1);
@@ -234,9 +233,9 @@ function hstoreType(options: ChangeOptions): ColumnType {
   return { schema, parse: (text) => Object.fromEntries(entries(text)) };
 }
 
-function arrayType(options: ChangeOptions, item: ColumnType, delimiter: string): ColumnType {
+function arrayType({ onLoss }: ColumnContext, item: ColumnType, delimiter: string): ColumnType {
   const parse = (text: string): unknown[] => {
-    if (text.startsWith("[")) requireLossy(options, "the array's bounds");
+    if (text.startsWith("[")) onLoss("array bounds");
     return parsePostgresArray(text, delimiter).map((element) => {
       if (typeof element === "string") return item.parse(element);
       if (element === null) return null;
@@ -248,7 +247,7 @@ function arrayType(options: ChangeOptions, item: ColumnType, delimiter: string):
   return { schema: { type: "array", items: asOptional(item.schema) }, parse };
 }
 
-function builtInType(context: TypeContext, name: string, modifier: number): ColumnType | undefined {
+function builtInType(context: ColumnContext, name: string, modifier: number): ColumnType | undefined {
   const { options } = context;
   const digits = modifier < 0 ? 6 : modifier;
   switch (name) {
@@ -270,10 +269,10 @@ function builtInType(context: TypeContext, name: string, modifier: number): Colu
     case "timetz":
       return { schema: debezium.zonedTime, parse: utcTime };
     case "interval":
-      return intervalType(options);
+      return intervalType(context);
     case "bit":
     case "varbit":
-      return bitsType(options, modifier, name === "varbit");
+      return bitsType(context, modifier, name === "varbit");
     default:
       return textTypes.test(name) ? textType : simpleTypes.get(name);
   }
@@ -285,14 +284,14 @@ function extensionType(options: ChangeOptions, name: string): ColumnType | undef
   return name === "citext" ? textType : undefined;
 }
 
-export function columnType(context: TypeContext, oid: number, modifier: number): ColumnType {
+export function columnType(context: ColumnContext, oid: number, modifier: number): ColumnType {
   const { options, types } = context;
   const type = types.get(oid);
   // The type has been dropped since the change was made.
   if (type === undefined) return textType;
   if (type.base !== 0) return columnType(context, type.base, type.baseModifier);
   if (type.element !== 0)
-    return arrayType(options, columnType(context, type.element, modifier), type.delimiter);
+    return arrayType(context, columnType(context, type.element, modifier), type.delimiter);
   if (type.labels !== null) return verbatim(enumSchema(type.labels));
   const known = type.isBuiltIn
     ? builtInType(context, type.name, modifier)

@@ -1,11 +1,14 @@
 // Remembers what each table's topic has received, and decides whether the stream alone keeps it right.
 //
-// Logical replication sends no DDL, so the offset stores each captured table's OID, partitions and key. Rows
-// that the stream cannot deliver are read by a snapshot. Rows that no event can remove stop the task.
+// Logical replication sends no DDL, so the offset stores each captured table's OID, partitions, key and
+// columns. Rows that the stream cannot deliver are read by a snapshot. Rows that have changed or gone without
+// an event are reported as damage, which repairs.ts acts on.
 import type { SourceOffset } from "../../connector.ts";
 import { ConfigError } from "../../errors.ts";
 import type { ChangeOptions } from "./change-options.ts";
+import { changeOf, type Fingerprints, fingerprintsOf, fingerprintsOfNames } from "./column-versions.ts";
 import { hasSeen } from "./offsets.ts";
+import type { Mark } from "./stale-keys.ts";
 import type { KeyShape, TableFormat } from "./table-format.ts";
 import {
   type CapturedTable,
@@ -28,8 +31,33 @@ interface Entry {
   /** As of the last review. */
   hasKey?: boolean;
   keyColumns?: Table["keyColumns"];
-  /** By member, if the publication does not send its changes. */
+  /** By member, if the publication does not send all its changes: the counts when that began. */
   unsent?: Readonly<Record<number, Counts>>;
+  columns?: Fingerprints;
+  /** The file of each member, unless it is still the first one, which is named after the OID. */
+  files?: Readonly<Record<number, number>> | undefined;
+  /** The partitions that have never held a row. */
+  empty?: readonly number[] | undefined;
+  /** Set from a truncate in the stream until a review has seen the new files. */
+  isTruncated?: true | undefined;
+  /** The mark of the last search for stale keys. */
+  swept?: Mark;
+}
+
+/** A difference between a table and its copies that the stream does not correct. */
+export interface Damage {
+  readonly name: string;
+  /** A sentence without its full stop. */
+  readonly problem: string;
+  /** True if the copies may have rows that the table has lost, and false if only their values differ. */
+  readonly isStale: boolean;
+}
+
+export interface Findings {
+  /** Tables that have been updated or deleted from while only their inserts are published. */
+  readonly withUnsentChanges: Table[];
+  /** New tables of which rows were deleted before they were published. */
+  readonly withMissedEvents: Table[];
 }
 
 interface State {
@@ -47,11 +75,21 @@ interface State {
   pending: readonly number[];
   /** By member without a key, the PostgreSQL snapshot that it was read in. All are older than `lsn`. */
   seen?: { readonly lsn: string; readonly by: Readonly<Record<number, string>> } | undefined;
+  /** Set once the slot can read the publication of inserts. */
+  readsInserts?: true;
 }
+
+/** Counts that every table exceeds. Statistics lag, so they cannot prove that a table has had no changes. */
+const unknownCounts: Counts = [-1, -1];
 
 const keyText = ({ key }: KeyShape): string => Object.keys(key).join("+") || "none";
 
 export class KnownTables {
+  /** Whoever acts on these removes them. */
+  readonly damages: Damage[] = [];
+  /** The tables that the stream has mentioned since it began. */
+  readonly #changed = new Set<number>();
+  readonly #snapshotted: NameList;
   readonly #options: ChangeOptions;
   readonly #state: State;
   readonly #isStored: boolean;
@@ -61,6 +99,7 @@ export class KnownTables {
   constructor(options: ChangeOptions, { known_tables: text }: SourceOffset) {
     const empty = { lastOid: 0, snapshotLsn: "0", tables: {}, missed: [], pending: [] };
     this.#options = options;
+    this.#snapshotted = new NameList("", options["snapshot.include.collection.list"]);
     this.#isStored = typeof text === "string";
     try {
       this.#state = { ...empty, ...JSON.parse(String(text ?? "{}")) };
@@ -93,13 +132,53 @@ export class KnownTables {
     return this.#state.tables[name]?.shape;
   }
 
+  oidOf(name: string): number {
+    return this.#state.tables[name]?.oid ?? 0;
+  }
+
+  /** Whether the table's topic has received rows from the table that now has its name. */
+  isCurrent({ target }: TableFormat): boolean {
+    return this.oidOf(fullName(target)) === target.oid && this.shapeOf(fullName(target)) !== undefined;
+  }
+
+  /** Whether the configuration asks for the table's existing rows. */
+  wantsRows(name: string): boolean {
+    return !["no_data", "never"].includes(this.#options["snapshot.mode"]) && this.#snapshotted.allows(name);
+  }
+
+  get readsInserts(): boolean {
+    return this.#state.readsInserts === true;
+  }
+
+  noteInsertsReadable(): void {
+    this.#set({ readsInserts: true });
+  }
+
+  sweptOf(name: string): Mark | undefined {
+    return this.#state.tables[name]?.swept;
+  }
+
+  note(name: string, change: Pick<Entry, "swept" | "isTruncated">): void {
+    Object.assign(this.#state.tables[name] ?? {}, change);
+    this.#set();
+  }
+
+  /** Call it for each relation of the stream. Partitions appear there even if their root is published. */
+  noteChanged(oid: number): void {
+    this.#changed.add(oid);
+    for (const entry of Object.values(this.#state.tables).filter(({ empty }) => empty?.includes(oid))) {
+      entry.empty = entry.empty!.filter((each) => each !== oid);
+      this.#set();
+    }
+  }
+
   /** Without stored tables, the present ones count as known. `emitted` are those that may have records. */
   adopt(survey: Survey, emitted: readonly { readonly format: TableFormat }[]): void {
     if (this.#isStored) return;
     const shapes = new Map(emitted.map(({ format }) => [format.target.oid, format.shape]));
     for (const [target, members] of Map.groupBy(survey.captured, (each) => each.target)) {
       const shape = members[0]!.publishedAs && shapes.get(target.oid);
-      const entry = { oid: target.oid, ...this.#membership(members), ...(shape && { shape }) };
+      const entry = { oid: target.oid, ...this.#membership(survey, members), ...(shape && { shape }) };
       this.#state.tables[fullName(target)] = entry;
     }
     this.#set({ lastOid: survey.lastOid, firstOid: [...survey.tables.keys()].at(-1) ?? 0 });
@@ -110,24 +189,26 @@ export class KnownTables {
     this.#set({ pending: [], ...(lsn === null ? {} : { snapshotLsn: String(lsn) }) });
   }
 
-  /** Throws ConfigError, unless the table has no records or accept.stale.rows has it or this `event`. */
-  requireAccepted(name: string, event: string | number, problem: string, remedy: string): void {
-    if (this.shapeOf(name) === undefined) return;
-    this.#stopUnlessAccepted(
-      name,
-      event,
-      `${problem}, so consumers keep rows that ${name} no longer has; ${remedy}`,
-    );
+  skipSnapshot(oids: readonly number[]): void {
+    this.#set({ pending: this.#state.pending.filter((oid) => !oids.includes(oid)) });
   }
 
-  #stopUnlessAccepted(name: string, event: string | number, text: string): void {
-    const option = "accept.stale.rows";
-    const entry = `${name}@${event}`;
-    if ([name, entry].some((each) => this.#options[option].includes(each))) return;
-    throw new ConfigError(
-      `${text}, then add ${entry} to ${option} (or ${name}, to accept this every time)`,
-      option,
-    );
+  /** accept.stale.rows has tables, and single events as `table@event`. */
+  isAccepted(name: string, event: string | number): boolean {
+    return [name, `${name}@${event}`].some((each) => this.#options["accept.stale.rows"].includes(each));
+  }
+
+  /** Does nothing if the table has no records, or accept.stale.rows has it or this `event`. */
+  noteStale(name: string, event: string | number, problem: string): void {
+    if (this.shapeOf(name) === undefined || this.isAccepted(name, event)) return;
+    this.damages.push({ name, problem, isStale: true });
+  }
+
+  /** For a gap in the stream, which concerns every table. */
+  noteAllStale(problem: string): void {
+    for (const [name, { members }] of Object.entries(this.#state.tables)) {
+      if (members.length > 0) this.noteStale(name, "gap", problem);
+    }
   }
 
   /** Takes a snapshot of a table or its partitions after the next review, whatever snapshot.mode is. */
@@ -146,7 +227,7 @@ export class KnownTables {
     for (const { table, target, publishedAs } of captured) {
       const entry = this.#state.tables[fullName(target)];
       if (publishedAs !== null || !entry?.members.includes(table.oid)) continue;
-      entry.unsent = { [table.oid]: [-1, -1], ...entry.unsent };
+      entry.unsent = { [table.oid]: unknownCounts, ...entry.unsent };
       this.#set();
     }
   }
@@ -170,21 +251,26 @@ export class KnownTables {
     const { tables } = this.#state;
     const old = tables[name];
     if (old?.oid === oid) return old;
-    const problem = `${name} has been replaced by another table`;
-    this.requireAccepted(name, oid, problem, "delete its rows downstream");
+    this.noteStale(name, oid, `${name} has been replaced by another table`);
     const isRenamed = Object.values(tables).some((entry) => entry.oid === oid);
     if (old?.shape || isRenamed) this.noteMissed([oid]);
     // The topic's schemas are still those of the old table.
-    tables[name] = { oid, members: [], ...(old?.shape && { shape: old.shape }) };
+    tables[name] = {
+      oid,
+      members: [],
+      ...(old?.shape && { shape: old.shape }),
+      ...(old?.swept && { swept: old.swept }),
+    };
     this.#set();
     return tables[name];
   }
 
   /**
    * Call it before emitting a row. Returns false for a change to a former table or with a former key, which a
-   * snapshot has superseded. Throws ConfigError if earlier records would become stale.
+   * snapshot has superseded.
    */
-  admit({ target, shape, rowSchema }: TableFormat, commitLsn: bigint | null): boolean {
+  admit(format: TableFormat, commitLsn: bigint | null): boolean {
+    const { target, shape } = format;
     const name = fullName(target);
     const known = this.#state.tables[name];
     if (known?.shape === shape) return true;
@@ -194,33 +280,64 @@ export class KnownTables {
     if (known !== undefined && (known.oid !== target.oid || hasOtherKey) && isSuperseded) return false;
     const entry = this.#entryOf(name, target.oid);
     if (hasOtherKey) {
-      const problem = `the key of ${name} has changed from ${before} to ${keyText(shape)}`;
-      const canKeep = Object.keys(known!.shape!.key).every((column) =>
-        rowSchema.fields?.some(({ field }) => field === column),
+      this.noteStale(
+        name,
+        keyText(shape),
+        `The key of ${name} has changed from ${before} to ${keyText(shape)}`,
       );
-      const alternative = canKeep ? "keep the old key with message.key.columns, or " : "";
-      const remedy = `${alternative}delete its rows downstream`;
-      this.requireAccepted(name, keyText(shape), problem, remedy);
       this.noteMissed(entry.members);
     }
     if (before === "none" && keyText(shape) !== "none" && commitLsn !== null) this.noteMissed(entry.members);
+    if (entry.members.length === 0) entry.columns ??= fingerprintsOfNames(format.columnNames);
     if (JSON.stringify(entry.shape) !== JSON.stringify(shape)) this.#set();
     entry.shape = shape;
     return true;
   }
 
+  /** What an entry records of a survey. */
   #membership(
+    { versions, publication }: Survey,
     members: readonly CapturedTable[],
-  ): Pick<Entry, "members" | "hasKey" | "keyColumns" | "unsent"> {
-    const unsent = members.flatMap(({ table, publishedAs }): [number, Counts][] =>
-      publishedAs === null ? [[table.oid, [table.changes, table.inserts]]] : [],
-    );
-    const { hasUniqueRows: hasKey, keyColumns } = members[0]!.target;
+    before?: Entry,
+  ): Omit<Entry, "oid"> {
+    const { target } = members[0]!;
+    const isMember = (oid: number): boolean => before?.members.includes(oid) === true;
+    const unsent = members.flatMap(({ table, publishedAs }): [number, Counts][] => {
+      if (publishedAs !== null && !publication?.tables.get(publishedAs.oid)?.isInsertOnly) return [];
+      const hasLeft = isMember(table.oid) && (publishedAs === null || before?.hasKey);
+      const inserts = publishedAs === null ? table.inserts : Number.MAX_SAFE_INTEGER;
+      const [since, insertsSince] = before?.unsent?.[table.oid] ?? (hasLeft ? unknownCounts : []);
+      // The server's counts start again after a crash.
+      return [
+        [
+          table.oid,
+          [Math.min(since ?? Infinity, table.changes), Math.min(insertsSince ?? Infinity, inserts)],
+        ],
+      ];
+    });
     const oids = members.map(({ table }) => table.oid);
-    return { members: oids, hasKey, keyColumns, unsent: Object.fromEntries(unsent) };
+    const files = oids
+      .map((oid) => [oid, versions.get(oid)?.file ?? oid])
+      .filter(([oid, file]) => oid !== file);
+    const empty = oids.filter((oid) =>
+      isMember(oid) && before?.columns !== undefined
+        ? before.empty?.includes(oid) && versions.get(oid)?.isEmpty !== false
+        : versions.get(oid)?.isEmpty && !this.#changed.has(oid),
+    );
+    return {
+      members: oids,
+      hasKey: target.hasUniqueRows,
+      // A key's index can be missing for a while.
+      keyColumns: { ...before?.keyColumns, ...target.keyColumns },
+      unsent: Object.fromEntries(unsent),
+      // A dropped column stays, because consumers keep its values under its name.
+      columns: { ...before?.columns, ...fingerprintsOf(versions.get(target.oid)?.columns ?? []) },
+      files: files.length > 0 ? Object.fromEntries(files) : undefined,
+      empty: empty.length > 0 ? empty : undefined,
+    };
   }
 
-  /** Whether a key column is another than before, or of another kind. Throws unless that is accepted. */
+  /** Whether a key column is another than before, or of another kind. */
   #isRekeyed({ shape, keyColumns: before = {} }: Entry, target: Table): boolean {
     const now = target.keyColumns;
     const columns = Object.keys(shape?.key ?? {}).filter(
@@ -228,84 +345,107 @@ export class KnownTables {
     );
     if (columns.length === 0) return false;
     const name = fullName(target);
-    const problem = `the key column ${columns[0]} of ${name} has been replaced or converted`;
-    const remedy = "delete its rows downstream unless the values are the same";
-    this.requireAccepted(name, columns.map((column) => now[column]).join("+"), problem, remedy);
+    const problem = `The key column ${columns[0]} of ${name} has been replaced or converted`;
+    this.noteStale(name, columns.map((column) => now[column]).join("+"), problem);
     return true;
   }
 
-  /** Whether the member has had changes that the publication did not send. Throws unless that is accepted. */
-  #hasUnsent(entry: Entry, { table, target, publishedAs }: CapturedTable): boolean {
-    const hasLeft = publishedAs === null && entry.members.includes(table.oid);
-    const counts = entry.unsent?.[table.oid] ?? (hasLeft ? [-1, -1] : undefined);
-    if (counts === undefined) return false;
-    const [changes, inserts] = counts;
-    if (table.changes <= changes && table.inserts <= inserts) return false;
-    // It gets a snapshot even if it is only published again.
-    this.noteMissed([table.oid]);
-    const problem = `${fullName(table)} may have changes that were not captured`;
-    const remedy = "publish or exclude it, and delete its rows downstream";
-    this.requireAccepted(fullName(target), [table.oid, ...counts].join("_"), problem, remedy);
-    return true;
-  }
-
-  /** Call it when the stream has reached the survey's LSN. Throws ConfigError if rows have become stale. */
-  review(
-    survey: Survey,
-    selection: TableSelection,
-    isMaintained: boolean,
-    warn: (text: string) => void,
+  /** Looks for rows that ALTER TABLE has changed, and for truncates that the server does not send. */
+  #compareVersions(
+    entry: Entry,
+    { versions }: Survey,
+    members: readonly CapturedTable[],
+    isReadAgain: boolean,
   ): void {
+    const { target } = members[0]!;
+    const name = fullName(target);
+    if (entry.shape === undefined || entry.columns === undefined) return;
+    const rewritten = members.filter(
+      ({ table: { oid } }) =>
+        (entry.members.length === 0 || entry.members.includes(oid)) &&
+        (entry.files?.[oid] ?? oid) !== (versions.get(oid)?.file ?? oid),
+    );
+    const changes = (versions.get(target.oid)?.columns ?? []).flatMap((column) => {
+      const change = changeOf(column, entry.columns!, rewritten.length > 0);
+      return change === null ? [] : `The column ${column.name} of ${name} ${change}`;
+    });
+    if (changes.length > 0 && !isReadAgain) this.damages.push({ name, problem: changes[0]!, isStale: false });
+    const truncated = rewritten.find(
+      ({ table, publishedAs }) =>
+        publishedAs?.isPartitioned &&
+        versions.get(table.oid)?.mayBeTruncated &&
+        !entry.empty?.includes(table.oid),
+    );
+    if (truncated !== undefined && !entry.isTruncated) {
+      const { table } = truncated;
+      this.noteStale(name, table.oid, `The partition ${fullName(table)} seems to have been truncated`);
+    }
+    if (rewritten.length > 0) entry.isTruncated = undefined;
+  }
+
+  /** Whether a member whose changes are all published now has rows that only a snapshot can deliver. */
+  #isIncomplete(entry: Entry, member: CapturedTable, isBornPublished: boolean): boolean {
+    const { table, target } = member;
+    const { missed, lastOid } = this.#state;
+    const counts = entry.unsent?.[table.oid];
+    if (counts !== undefined && (table.changes > counts[0] || table.inserts > counts[1])) {
+      const problem = `${fullName(table)} may have had changes while they were not published`;
+      this.noteStale(fullName(target), [table.oid, ...counts].join("_"), problem);
+    }
+    // Without a key, the inserts that were published would appear twice.
+    const hasGap = counts !== undefined && (counts[1] !== Number.MAX_SAFE_INTEGER || target.hasUniqueRows);
+    if (hasGap || missed.includes(table.oid)) return true;
+    return !entry.members.includes(table.oid) && (table.oid <= lastOid || !isBornPublished);
+  }
+
+  /** Call it when the stream has reached the survey's LSN. */
+  review(survey: Survey, selection: TableSelection, isMaintained: boolean): Findings {
     const state = this.#state;
-    const options = this.#options;
-    const listed = new NameList("", options["snapshot.include.collection.list"]);
-    const readsRows = !["no_data", "never"].includes(options["snapshot.mode"]);
+    const findings: Findings = { withUnsentChanges: [], withMissedEvents: [] };
     const known = new Set(Object.values(state.tables).flatMap(({ members }) => members));
     const knownParents = new Set([...known].map((oid) => survey.tables.get(oid)?.parent));
+    const isBornPublished = ({ table, target, publishedAs }: CapturedTable): boolean =>
+      (table.isBornPartition &&
+        knownParents.has(table.parent) &&
+        !survey.publication?.listed.has(table.oid)) ||
+      (!survey.publication?.tables.get(publishedAs!.oid)?.isListed &&
+        (table === target || table.isBornPartition));
     const groups = Map.groupBy(survey.captured, ({ target }) => fullName(target));
     for (const [name, members] of groups) {
       const entry = this.#entryOf(name, members[0]!.target.oid);
-      const next = this.#membership(members);
+      const next = this.#membership(survey, members, entry);
       // Before a first key, rows have been emitted without a key, or with one that was not unique yet.
       const hasNewKey =
         this.#isRekeyed(entry, members[0]!.target) || (next.hasKey && entry.hasKey === false && entry.shape);
-      for (const oid of entry.members.filter((each) => !next.members.includes(each))) this.#left(name, oid);
-      const wantsRows = readsRows && listed.allows(name);
+      this.#noteLeft(name, entry, next.members);
       const incomplete = members.filter((member) => {
-        const { table, target, publishedAs } = member;
-        if (this.#hasUnsent(entry, member) || publishedAs === null) return publishedAs !== null && wantsRows;
-        const isMissed = state.missed.includes(table.oid) || entry.unsent?.[table.oid] !== undefined;
-        if (entry.members.includes(table.oid)) return (isMissed || hasNewKey) && wantsRows;
-        if (isMissed || table.oid <= state.lastOid) return wantsRows;
-        const isBornPublished =
-          (table.isBornPartition &&
-            knownParents.has(table.parent) &&
-            !survey.publication?.listed.has(table.oid)) ||
-          (!survey.publication?.tables.get(publishedAs.oid)?.isListed &&
-            (table === target || table.isBornPartition));
-        // Every row of a new table should appear as a change, but the connector published the table too late
-        // for these.
-        if (!isBornPublished && isMaintained && table.deletes > 0 && table.oid > (state.firstOid ?? 0)) {
-          const text =
-            `rows of the new table ${fullName(table)} seem to have been deleted before it was ` +
-            "published, so their events are missing (a publication created with " +
-            "publication.autocreate.mode=all_tables has no such gap); send them again if they are needed";
-          // A snapshot repairs a copy of the table, but cannot recover the events of a queue table, whose
-          // rows are deleted soon after they are inserted.
-          if (table.deletes * 2 > table.inserts) this.#stopUnlessAccepted(name, table.oid, text);
-          else warn(`${text}.`);
-        }
-        return !isBornPublished && (wantsRows || isMaintained);
+        const { table, publishedAs } = member;
+        const counts = next.unsent![table.oid];
+        if (publishedAs === null) return false;
+        if (counts !== undefined && table.changes > counts[0]) findings.withUnsentChanges.push(member.target);
+        // A member that is published without its updates is reviewed once it has them.
+        if (counts !== undefined && entry.members.includes(table.oid) && !state.missed.includes(table.oid))
+          return false;
+        const isNew =
+          table.oid > state.lastOid &&
+          !entry.members.includes(table.oid) &&
+          !state.missed.includes(table.oid);
+        // Every row of a new table should appear as a change, but the connector has published it too late.
+        const isLate = isNew && isMaintained && !isBornPublished(member);
+        if (isLate && table.deletes > 0 && table.oid > (state.firstOid ?? 0))
+          findings.withMissedEvents.push(table);
+        const needsRows = this.#isIncomplete(entry, member, isBornPublished(member)) || hasNewKey;
+        return needsRows && (isLate || this.wantsRows(name));
       });
-      // A key's index can be missing for a while.
-      Object.assign(entry, next, { keyColumns: { ...entry.keyColumns, ...next.keyColumns } });
+      this.#compareVersions(entry, survey, members, incomplete.length === members.length);
+      Object.assign(entry, next);
       this.#set({ pending: [...state.pending, ...incomplete.map(({ table }) => table.oid)] });
     }
     for (const [name, entry] of Object.entries(state.tables)) {
       if (groups.has(name)) continue;
       const table = survey.tables.get(entry.oid);
       const isEmptied = table?.isPartitioned && fullName(table) === name && selection.isSelected(table);
-      if (isEmptied) for (const oid of entry.members) this.#left(name, oid);
+      if (isEmptied) this.#noteLeft(name, entry, []);
       // If the table is captured again later, a snapshot cannot show which rows were deleted in between.
       for (const oid of entry.members) {
         const inserts = survey.tables.get(oid)?.inserts;
@@ -317,10 +457,13 @@ export class KnownTables {
     if (state.seen && survey.lsn > BigInt(state.seen.lsn)) state.seen = undefined;
     const lastOid = Math.max(state.lastOid, survey.lastOid);
     this.#set({ lastOid, missed: state.missed.filter((oid) => oid > lastOid) });
+    return findings;
   }
 
-  #left(name: string, oid: number): void {
-    const problem = `a partition of ${name} has been detached, dropped or excluded`;
-    this.requireAccepted(name, oid, problem, "delete its rows downstream if they should go");
+  #noteLeft(name: string, { members, empty = [] }: Entry, remaining: readonly number[]): void {
+    const kept = new Set([...remaining, ...empty]);
+    for (const oid of members.filter((each) => !kept.has(each))) {
+      this.noteStale(name, oid, `A partition of ${name} has been detached, dropped or excluded`);
+    }
   }
 }

@@ -17,6 +17,10 @@ export const createdComment = "Created by Ottla. ";
 export interface Ownership {
   readonly slot: string;
   readonly publication: string;
+  /** For the tables without a replica identity, if the connector maintains the publication. */
+  readonly insertsPublication: string | null;
+  /** The slot that Debezium and release 0.3 use by default, if it exists and has no known reader. */
+  readonly unreadSlot: string | null;
   /** Whether the connector adds the captured tables to the publication. */
   readonly isMaintained: boolean;
   /** Whether the publication is named after the slot, so that no other reader needs its tables. */
@@ -84,13 +88,9 @@ export async function readOwnership(
     if (reader !== null && reader !== applicationName({ options, connector })) {
       return `the slot ${slot} is in use by ${reader || "another program"}; choose another slot.name`;
     }
-    const isUnclaimed = slotNamed(shared.slot)?.reader === null && claimsOn(shared.slot).length === 0;
-    if (options["slot.name"] !== null || slotNamed(slot) || !isUnclaimed) return null;
-    return (
-      `this connector has no offsets, and the slot ${shared.slot} may be its own or another connector's; ` +
-      `set slot.name=${shared.slot} to continue from it, or slot.name=${own} to leave it alone`
-    );
+    return null;
   };
+  const isUnclaimed = slotNamed(shared.slot)?.reader === null && claimsOn(shared.slot).length === 0;
   const conflict = hasUsedSlot ? null : conflictOf();
   const otherReader = otherOn(publication);
   const comment = publicationNamed(publication)?.comment ?? null;
@@ -100,10 +100,16 @@ export async function readOwnership(
     (claims.some((each) => each.publication === publication) && !otherReader);
   const mode = options["publication.autocreate.mode"];
   const isPrivate = options["publication.name"] === null && publication === ownPublication;
+  const isMaintained = mode === "filtered" || (mode === null && (isPrivate || markOf(publication) !== ""));
+  // PostgreSQL cuts names at 63 bytes.
+  const tag = createHash("sha256").update(publication).digest("hex").slice(0, 6);
+  const stem = Buffer.byteLength(publication) <= 55 ? publication : `ottla_${tag}`;
   return {
     slot,
     publication,
-    isMaintained: mode === "filtered" || (mode === null && (isPrivate || markOf(publication) !== "")),
+    insertsPublication: isMaintained ? `${stem}_inserts` : null,
+    unreadSlot: isUnclaimed && options["slot.name"] === null && slot !== shared.slot ? shared.slot : null,
+    isMaintained,
     isPrivate,
     conflict: conflict === null ? null : new ConfigError(conflict, "slot.name"),
     claim: isFree && comment !== claim ? claim : null,

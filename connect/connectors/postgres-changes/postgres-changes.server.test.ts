@@ -407,7 +407,8 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await using reader = shop.start({ "table.include.list": "public.p", "skipped.operations": "none" });
       await reader.drain();
       await shop.db.sql("TRUNCATE p1");
-      await expect(reader.drain()).rejects.toThrow(/a partition of public\.p was truncated/);
+      expect(await reader.flagged("stale-rows:public.p")).toMatch(/^A partition of public\.p was truncated/);
+      expect(await reader.summaries()).toEqual([]);
     });
 
     it("captures a table that is attached as a partition while it runs", async () => {

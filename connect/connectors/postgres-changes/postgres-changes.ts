@@ -17,10 +17,12 @@ import { Capture } from "./capture.ts";
 import { type ChangeOptions, changeOptions } from "./change-options.ts";
 import { readOffset, type StoredState, streamOffset } from "./offsets.ts";
 import { preparePublication, reviewPublication } from "./publication.ts";
+import { Repairs } from "./repairs.ts";
 import { Session, type SessionContext } from "./session.ts";
 import { createSlot, resumeSlot } from "./slot.ts";
 import { beginLateSnapshot, beginSnapshot, checkReadable, readSnapshot, sampleRows } from "./snapshot.ts";
-import { streamChanges } from "./streaming.ts";
+import { type StreamDeps, streamChanges } from "./streaming.ts";
+import { setFlags } from "./table-flags.ts";
 
 type Context = SourceContext<ChangeOptions>;
 type Batches = AsyncGenerator<readonly SourceRecord[]>;
@@ -33,14 +35,22 @@ function requireLogicalWal({ server }: Capture): void {
   throw new Error(`the server has wal_level=${server.walLevel}; set wal_level=logical and restart it`);
 }
 
+function flagUnreadSlot({ flags, ownership: { unreadSlot: name, slot } }: Capture): void {
+  const problem =
+    `Nobody reads the slot ${name}, which retains WAL. This connector uses ${slot}. If ${name} was meant ` +
+    `for it, set slot.name=${name} and reset the offsets. If no other connector needs it, drop it.`;
+  setFlags(flags, "unread-slot", new Map(name === null ? [] : [[name, { problem }]]));
+}
+
 /** Adds to each offset what the connector has to remember besides its position. */
-async function* withState(capture: Capture, batches: Batches, backfill: Backfill | null): Batches {
+async function* withState(capture: Capture, batches: Batches, deps: StreamDeps | null): Batches {
   const { protectedColumns, ownership, known } = capture;
   const completed = (offset: SourceOffset): SourceOffset => {
-    if (backfill === null) return offset;
+    if (deps === null) return offset;
+    deps.repairs.settle();
     // The stream's offsets have the state as of their own change.
-    const state = "known_tables" in offset ? {} : { ...backfill.fields, known_tables: known.text };
-    return { ...offset, ...state, slot: ownership.slot };
+    const state = "known_tables" in offset ? {} : { ...deps.backfill.fields, known_tables: known.text };
+    return { ...offset, ...state, slot: ownership.slot, timeline: capture.timeline };
   };
   for await (const records of batches) {
     yield records.map((record) =>
@@ -66,20 +76,18 @@ async function* snapshotAndStream(context: Context, stored: StoredState): Batche
   await using session = await Session.open(context, "sql");
   const capture = await Capture.open(session, context);
   requireLogicalWal(capture);
-  const backfill = new Backfill(capture, context);
-  yield* withState(capture, readWithSlot(context, capture, backfill, stored), backfill);
+  await using backfill = new Backfill(capture, context);
+  const deps = { capture, backfill, repairs: new Repairs(capture, backfill) };
+  yield* withState(capture, readWithSlot(context, deps, stored), deps);
 }
 
-async function* readWithSlot(
-  context: Context,
-  capture: Capture,
-  backfill: Backfill,
-  stored: StoredState,
-): Batches {
+async function* readWithSlot(context: Context, deps: StreamDeps, stored: StoredState): Batches {
+  const { capture } = deps;
   const { options, signal, log, warn } = context;
   const { ownership, known } = capture;
   const mode = options["snapshot.mode"];
-  const resumed = await resumeSlot(capture, stored);
+  const resumed = await resumeSlot(context, capture, stored);
+  flagUnreadSlot(capture);
   // What a snapshot without a slot has read cannot be joined to a stream.
   const previous = resumed.hasGap || stored.position === null ? null : stored.snapshot;
   const resumes = previous !== null && previous !== "complete";
@@ -100,7 +108,7 @@ async function* readWithSlot(
   if (survey.publication === null && resumed.position !== null) {
     warn(`The slot cannot deliver changes from before the creation of ${ownership.publication}.`);
   }
-  const published = await preparePublication(capture, survey);
+  const published = await preparePublication(capture, survey, stored.position === null);
   if (stored.position === null) known.adopt(published, []);
   else known.adopt(survey, targets);
   const position = resumed.position ?? (await createSlot(context, capture, needsSnapshot));
@@ -115,8 +123,10 @@ async function* readWithSlot(
     // With a stored offset, a later start can detect that the slot is missing.
     yield [{ offset: streamOffset(position) }];
   }
-  const current = needsSnapshot ? (await reviewPublication(capture)).survey : published;
-  yield* streamChanges(context, capture, backfill, position, current);
+  const current = needsSnapshot
+    ? (await reviewPublication(capture, await capture.survey())).survey
+    : published;
+  yield* streamChanges(context, deps, position, current);
 }
 
 async function check(context: SessionContext): Promise<Problems> {

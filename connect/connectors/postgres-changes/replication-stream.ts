@@ -45,8 +45,8 @@ export class ReplicationStream implements Disposable {
   }
 
   /** Resolves once the slot belongs to this connection. */
-  async start(slot: string, publication: string, lsn: bigint): Promise<void> {
-    const names = sqlIdentifier(publication).replaceAll("'", "''");
+  async start(slot: string, publications: readonly string[], lsn: bigint): Promise<void> {
+    const names = publications.map(sqlIdentifier).join().replaceAll("'", "''");
     const started = Promise.withResolvers<void>();
     this.#connection.once("replicationStart", () => started.resolve());
     this.#connection.on("copyData", ({ chunk }: { chunk: Buffer }) => this.#receive(chunk));

@@ -33,7 +33,10 @@ const unparsed = { getTypeParser: () => (text: string) => text };
 
 export const sqlStateOf = (error: unknown): string => String((error as { code?: unknown }).code);
 
-export interface SessionContext {
+export const isLockTimeout = (error: unknown): boolean =>
+  sqlStateOf((error as Error).cause ?? error) === "55P03";
+
+export interface SessionContext extends Partial<Pick<SourceContext, "flags" | "written">> {
   readonly options: ChangeOptions;
   readonly signal: AbortSignal;
   readonly warn: (message: string) => void;

@@ -2,6 +2,7 @@
 import { ConfigError, retriable } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
 import { walEnd } from "./catalog.ts";
+import { followServer } from "./failover.ts";
 import type { Position, StoredState } from "./offsets.ts";
 import { lsnText, parseLsn } from "./pgoutput.ts";
 import { Session, type SessionContext, type Stalls } from "./session.ts";
@@ -15,6 +16,8 @@ interface Slot {
   /** The process that is reading the slot. */
   readonly reader: number | null;
   readonly walEnd: bigint;
+  /** Whether standbys keep a copy of it. */
+  readonly hasFailover: boolean;
 }
 
 interface SlotRow {
@@ -25,6 +28,7 @@ interface SlotRow {
   readonly database: string | null;
   readonly isHere: boolean | null;
   readonly walEnd: string;
+  readonly hasFailover: boolean;
 }
 
 /** Throws ConfigError if the slot has been created for something else. */
@@ -32,8 +36,9 @@ export async function readSlot({ session, options, ownership }: Capture): Promis
   const name = ownership.slot;
   const [row] = await session.query<SlotRow>(
     `SELECT confirmed_flush_lsn AS confirmed, wal_status AS status, active_pid AS reader, plugin, database,
-       database = current_database() AS "isHere", ${walEnd} AS "walEnd"
-     FROM pg_replication_slots WHERE slot_name = $1`,
+       database = current_database() AS "isHere", ${walEnd} AS "walEnd",
+       to_jsonb(s) ->> 'failover' IS NOT DISTINCT FROM 'true' AS "hasFailover"
+     FROM pg_replication_slots s WHERE slot_name = $1`,
     [name],
   );
   if (row === undefined) return null;
@@ -43,7 +48,7 @@ export async function readSlot({ session, options, ownership }: Capture): Promis
     throw new ConfigError(`the slot ${name} is for ${use}; choose another slot.name`, "slot.name");
   }
   const confirmed = parseLsn(row.confirmed ?? "0/0");
-  return { confirmed, isLost: row.status === "lost", reader: row.reader, walEnd: parseLsn(row.walEnd) };
+  return { ...row, confirmed, isLost: row.status === "lost", walEnd: parseLsn(row.walEnd) };
 }
 
 /** Starts the transaction of a snapshot, if there is one, while the slot's own snapshot is still valid. */
@@ -55,7 +60,9 @@ export async function createSlot(
   const name = capture.ownership.slot;
   await using creator = await Session.open(context, "replication");
   const reason = `waiting for the server's open transactions to end before creating the slot ${name}`;
-  const snapshot = needsSnapshot ? "EXPORT_SNAPSHOT" : "NOEXPORT_SNAPSHOT";
+  const plain = needsSnapshot ? "EXPORT_SNAPSHOT" : "NOEXPORT_SNAPSHOT";
+  const withFailover = `(SNAPSHOT '${needsSnapshot ? "export" : "nothing"}', FAILOVER true)`;
+  const snapshot = context.options["slot.failover"] ? withFailover : plain;
   const timer = setTimeout(() => context.stalled(reason), 1_000);
   try {
     const [row] = await creator.query<{ consistent_point: string; snapshot_name: string }>(
@@ -95,8 +102,12 @@ interface Resumption {
 }
 
 /** Decides where to stream from. Throws if changes are missing and the configuration does not accept that. */
-export async function resumeSlot(capture: Capture, stored: StoredState): Promise<Resumption> {
-  const { options, session, warn, ownership } = capture;
+export async function resumeSlot(
+  context: SessionContext,
+  capture: Capture,
+  stored: StoredState,
+): Promise<Resumption> {
+  const { options, session, warn, ownership, known } = capture;
   if (ownership.conflict !== null) throw ownership.conflict;
   const name = ownership.slot;
   const slot = await readSlot(capture);
@@ -106,7 +117,7 @@ export async function resumeSlot(capture: Capture, stored: StoredState): Promise
     );
   }
   const atSlot = slot === null || slot.isLost ? null : { lsn: slot.confirmed, partial: null };
-  const { position } = stored;
+  const position = await followServer(context, capture, stored.position, slot);
   const gap = position === null && !slot?.isLost ? null : gapAfter(position?.lsn ?? 0n, slot);
   const strategy = options["offset.mismatch.strategy"];
   const problem = `the replication slot ${name} ${gap}`;
@@ -127,7 +138,8 @@ export async function resumeSlot(capture: Capture, stored: StoredState): Promise
     // The previous task may just have stored a later offset. A restart reads that one.
     throw atSlot === null ? new ConfigError(message, "slot.name") : new Error(message);
   }
-  warn(`Taking a new snapshot, because ${problem}. Rows that were deleted meanwhile get no delete event.`);
+  warn(`Taking a new snapshot, because ${problem}.`);
+  known.noteAllStale("The replication slot has lost changes, which may have included deletes");
   if (slot?.isLost) await session.query("SELECT pg_drop_replication_slot($1)", [name]);
   return { position: atSlot, hasGap: true };
 }

@@ -4,10 +4,11 @@ import type { SourceOffset, SourceRecord } from "../../connector.ts";
 import { ConfigError, fullMessage, retriable } from "../../errors.ts";
 import type { Capture, Target } from "./capture.ts";
 import { type ColumnOrder, readColumnOrders } from "./catalog.ts";
-import type { Origin } from "./change-events.ts";
+import { type Origin, originAt } from "./change-events.ts";
 import { type Position, type SnapshotProgress, snapshotOffset, streamOffset } from "./offsets.ts";
 import type { Tuple } from "./pgoutput.ts";
 import { type Session, type Stalls, sqlStateOf } from "./session.ts";
+import { flagId } from "./table-flags.ts";
 import {
   fullName,
   NameList,
@@ -16,6 +17,9 @@ import {
   sqlName,
   type TableName,
 } from "./table-selection.ts";
+
+/** One table cannot be read, although the others can. */
+export class UnreadableTable extends Error {}
 
 export interface TableQuery {
   readonly target: Target;
@@ -103,13 +107,28 @@ async function select({ session, options }: Capture, query: TableQuery, limit: n
       : `GRANT USAGE ON SCHEMA ${sqlIdentifier(table.schema)} TO ${role}; ` +
         `GRANT SELECT ON ${sqlName(table)} TO ${role}`;
     const advice = sqlStateOf(error) === "42501" ? `; exclude the table, or run: ${remedy}` : "";
-    throw new Error(`the snapshot cannot read ${fullName(table)}: ${fullMessage(error)}${advice}`);
+    throw new UnreadableTable(`the snapshot cannot read ${fullName(table)}: ${fullMessage(error)}${advice}`);
   });
 }
 
 /** Runs before the slot is created, so that a connector that cannot start does not retain WAL. */
 export async function checkReadable(capture: Capture, survey: Survey, targets: Target[]): Promise<void> {
   for (const query of queriesOf(capture, survey, targets)) await select(capture, query, 0);
+}
+
+/** Takes the tables that the role cannot read out of those that wait for a snapshot, and flags them. */
+export async function skipUnreadable(capture: Capture, survey: Survey): Promise<void> {
+  const { known, flags } = capture;
+  if (known.pending.length === 0) return;
+  for (const query of queriesOf(capture, survey, await capture.targets(survey))) {
+    await select(capture, query, 0).catch((error: unknown) => {
+      if (!(error instanceof UnreadableTable)) throw error;
+      const name = fullName(query.target.table);
+      const problem = `Consumers lack the existing rows of ${name}, because ${fullMessage(error)}`;
+      flags.raise({ id: flagId("outdated-rows", name), problem, repair: flags.command("snapshot", name) });
+      known.skipSnapshot(query.target.members.map(({ table }) => table.oid));
+    });
+  }
 }
 
 /**
@@ -141,11 +160,14 @@ export async function beginSnapshot(session: Session, exported?: string): Promis
 
 /** To a transaction that began before TRUNCATE or a rewriting ALTER TABLE, the table looks empty. */
 export async function lockTables(capture: Capture, queries: readonly TableQuery[]): Promise<void> {
+  const oids = queries.flatMap(({ target }) => target.members.map(({ table }) => table.oid));
+  // A migration may lock these tables in another order. The snapshot yields before that becomes a deadlock.
+  if (oids.length > 1) await capture.session.query("SET LOCAL lock_timeout = 200");
   for (const query of queries) await select(capture, query, 0);
   const [rewritten] = await capture.session.query<{ name: string }>(
     `SELECT relname AS name FROM pg_class
      WHERE oid = ANY ($1::oid[]) AND relfilenode IS DISTINCT FROM pg_relation_filenode(oid)`,
-    [queries.flatMap(({ target }) => target.members.map(({ table }) => table.oid))],
+    [oids],
   );
   if (rewritten !== undefined) throw retriable(`${rewritten.name} was rewritten while the snapshot began`);
 }
@@ -213,12 +235,6 @@ async function* pagesOf({ session, options }: Capture, read: OrderedRead): Async
   await session.query("CLOSE snapshot_rows");
 }
 
-export function originAt(position: Position | null): Origin {
-  const nowMs = Date.now();
-  const commitMicros = BigInt(nowMs) * 1_000n;
-  return { snapshot: "true", lsn: position?.lsn ?? null, previousLsn: null, xid: null, commitMicros, nowMs };
-}
-
 type Marker = Origin["snapshot"];
 
 interface HeldRow {
@@ -252,7 +268,7 @@ export async function* readSnapshot(
       survey.lsn,
     );
   }
-  const origin = originAt(position);
+  const origin = originAt(position?.lsn ?? null);
   const eventOf = ({ query, row }: HeldRow, snapshot: Marker, offset: SourceOffset): SourceRecord => ({
     ...capture.events.read(query.target.format, row, { ...origin, snapshot, nowMs: Date.now() }),
     offset,

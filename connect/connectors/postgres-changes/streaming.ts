@@ -1,18 +1,21 @@
 // Streams the slot's transactions as change events, each with the offset that follows it.
 import type { SourceContext, SourceOffset, SourceRecord } from "../../connector.ts";
-import { ConfigError, retriable } from "../../errors.ts";
+import { retriable } from "../../errors.ts";
 import type { Backfill } from "./backfill.ts";
 import type { Capture } from "./capture.ts";
 import type { Origin } from "./change-events.ts";
 import { type ChangeOptions, heartbeatMs } from "./change-options.ts";
 import { DeferredKeys } from "./deferred-keys.ts";
-import { type Position, readOffset, StreamProgress, streamOffset } from "./offsets.ts";
+import { Deletes } from "./deletes.ts";
+import { type Position, readOffset, StreamProgress } from "./offsets.ts";
 import type { Message, Relation, RowMessage } from "./pgoutput.ts";
 import { reviewPublication } from "./publication.ts";
+import { reportFindings } from "./publication-report.ts";
+import type { Repairs } from "./repairs.ts";
 import { ReplicationStream } from "./replication-stream.ts";
 import { Session } from "./session.ts";
 import { isAhead, readSlot } from "./slot.ts";
-import { beginLateSnapshot, mayHaveKeys, readSnapshot } from "./snapshot.ts";
+import { beginLateSnapshot, mayHaveKeys, readSnapshot, skipUnreadable } from "./snapshot.ts";
 import type { TableFormat } from "./table-format.ts";
 import { fullName, type Survey } from "./table-selection.ts";
 
@@ -23,19 +26,24 @@ class ChangeReader {
   readonly #capture: Capture;
   readonly #progress: StreamProgress;
   readonly #backfill: Backfill;
+  readonly #repairs: Repairs;
+  /** The tables of a truncate whose events are yet to be emitted. */
+  #truncated: { readonly formats: readonly TableFormat[]; readonly origin: Origin } | null = null;
   readonly #relations = new Map<number, Relation>();
   /** Null for a table that is not captured. */
   readonly #formats = new Map<number, TableFormat | null>();
   /** Of the current transaction, by table. */
   readonly #deferred = new Map<number, DeferredKeys>();
 
-  constructor(capture: Capture, progress: StreamProgress, backfill: Backfill) {
+  constructor(capture: Capture, progress: StreamProgress, backfill: Backfill, repairs: Repairs) {
+    this.#repairs = repairs;
     this.#capture = capture;
     this.#progress = progress;
     this.#backfill = backfill;
   }
 
-  get #offset(): SourceOffset {
+  get offset(): SourceOffset {
+    this.#repairs.settle();
     return { ...this.#progress.offset, ...this.#backfill.fields, known_tables: this.#capture.known.text };
   }
 
@@ -43,12 +51,13 @@ class ChangeReader {
     const events = this.#backfill.take(this.#progress.lsn, nextXid);
     if (events === null) return;
     for (const event of events) records.push(event);
-    records.push({ offset: this.#offset });
+    records.push({ offset: this.offset });
   }
 
   /**
    * Appends to `records`, so that the caller keeps those before a failure. Stops between two transactions
-   * once everything before `untilLsn` has been read, and returns the messages that are left.
+   * once everything before `untilLsn` has been read, or at a truncate for `finishTruncate`. Returns the
+   * messages that are left.
    */
   async read(
     messages: readonly Message[],
@@ -64,23 +73,24 @@ class ChangeReader {
       } else if (message.tag === "relation") {
         this.#relations.set(message.relation.oid, message.relation);
         this.#formats.delete(message.relation.oid);
+        this.#capture.known.noteChanged(message.relation.oid);
       } else if (message.tag === "commit") {
         await this.#checkDeferred();
         progress.commit(message.endLsn);
-        records.push({ offset: this.#offset });
+        records.push({ offset: this.offset });
       } else if (message.tag === "keepalive") {
         // This is what releases WAL while the captured tables are idle.
-        if (progress.keepalive(message.lsn)) records.push({ offset: this.#offset });
+        if (progress.keepalive(message.lsn)) records.push({ offset: this.offset });
+      } else if (message.tag === "truncate") {
+        if (progress.change(message.lsn, true)) await this.#truncate(message.oids, message.lsn);
+        if (this.#truncated !== null) return messages.slice(at + 1);
       } else {
-        const isNew = progress.change(message.lsn, message.tag === "truncate");
-        let events: SourceRecord[] = [];
-        if (message.tag === "row") {
-          const known = this.#formats.get(message.oid);
-          const format = known === undefined ? await this.#formatOf(message.oid) : known;
-          if (format !== null) events = this.#change(format, message, isNew);
-        } else if (isNew) events = await this.#truncates(message.oids, message.lsn);
+        const isNew = progress.change(message.lsn, false);
+        const known = this.#formats.get(message.oid);
+        const format = known === undefined ? await this.#formatOf(message.oid) : known;
+        const events = format === null ? [] : this.#change(format, message, isNew);
         const last = events.pop();
-        if (last !== undefined) records.push(...events, { ...last, offset: this.#offset });
+        if (last !== undefined) records.push(...events, { ...last, offset: this.offset });
       }
     }
     if (!progress.isInTransaction) this.#addBackfill(records, null);
@@ -112,9 +122,8 @@ class ChangeReader {
     const records = events.change(format, message, this.#origin(lsn));
     if (message.operation === "d" && format.keySchema !== null && records[0]?.key === null) {
       const name = fullName(format.target);
-      const problem = `a delete from ${name} has no key, because the replica identity does not cover it`;
-      const remedy = "set REPLICA IDENTITY FULL and delete the row downstream";
-      known.requireAccepted(name, this.#progress.transaction.xid, problem, remedy);
+      const problem = `A delete from ${name} had no key, because the replica identity does not cover it`;
+      known.noteStale(name, this.#progress.transaction.xid, problem);
     }
     if (!holder) return records;
     const again: RowMessage = { ...message, operation: "c", before: null, after: holder };
@@ -132,27 +141,46 @@ class ChangeReader {
     return { snapshot: "false", lsn, previousLsn: this.#progress.lsn, xid, commitMicros, nowMs: Date.now() };
   }
 
-  async #truncates(oids: readonly number[], lsn: bigint): Promise<SourceRecord[]> {
-    const { events, known, options } = this.#capture;
+  async #truncate(oids: readonly number[], lsn: bigint): Promise<void> {
+    const { events, known } = this.#capture;
+    const { xid } = this.#progress.transaction;
     const byTable = new Map<string, TableFormat>();
-    for (const oid of oids) {
-      if (known.hasRead(oid, this.#progress.transaction.xid)) continue;
+    for (const oid of oids.filter((each) => !known.hasRead(each, xid))) {
       const format = await this.#formatOf(oid);
       if (format !== null) byTable.set(fullName(format.target), format);
     }
-    return [...byTable].flatMap(([name, format]) => {
-      if (events.skipsTruncates) return [];
-      if (options["skipped.operations"].length === 0) {
-        if (known.shapeOf(name) === undefined) return [];
-        const remedy =
-          "set skipped.operations=none to emit truncates, or skipped.operations=t to ignore them";
-        throw new ConfigError(`${name} was truncated; ${remedy}`, "skipped.operations");
+    const formats: TableFormat[] = [];
+    for (const [name, format] of byTable) {
+      const isWhole = this.#capture.coversTarget(format, oids);
+      known.note(name, { isTruncated: true });
+      if (isWhole && events.emitsTruncates) formats.push(format);
+      else known.noteStale(name, xid, `${isWhole ? name : `A partition of ${name}`} was truncated`);
+    }
+    if (formats.length > 0) this.#truncated = { formats, origin: this.#origin(lsn) };
+  }
+
+  /** Emits the truncate events, and a delete for each row, because most consumers know only those. */
+  async *finishTruncate(): AsyncGenerator<readonly SourceRecord[]> {
+    const capture = this.#capture;
+    if (this.#truncated === null) return;
+    const { formats, origin } = this.#truncated;
+    const records: SourceRecord[] = [];
+    this.#truncated = null;
+    for (const format of formats) {
+      const name = fullName(format.target);
+      const isWanted = capture.known.isCurrent(format) && !capture.known.isAccepted(name, origin.xid!);
+      const mark = isWanted ? await Deletes.mark(capture, format) : null;
+      if (typeof mark === "string") {
+        capture.warn(`Consumers that ignore truncate events keep the rows of ${name}, because ${mark}.`);
       }
-      if (this.#capture.coversTarget(format, oids)) return events.truncate(format, this.#origin(lsn));
-      const problem = `a partition of ${name} was truncated, which no event can express`;
-      known.requireAccepted(name, this.#progress.transaction.xid, problem, "delete its rows downstream");
-      return [];
-    });
+      records.push(capture.events.truncate(format, origin, typeof mark !== "string"));
+      if (mark === null || typeof mark === "string") continue;
+      yield records.splice(0);
+      await using deletes = new Deletes(capture, format, mark, origin);
+      for (let page = await deletes.next(); page !== null; page = await deletes.next()) yield page;
+      deletes.settleFlags();
+    }
+    yield [...records.slice(0, -1), { ...records.at(-1), offset: this.offset }];
   }
 }
 
@@ -163,42 +191,51 @@ async function* reviewTables(
   survey: Survey,
   position: Position,
 ): AsyncGenerator<readonly SourceRecord[]> {
-  try {
-    capture.known.review(survey, capture.selection, capture.ownership.isMaintained, capture.warn);
-  } catch (error) {
-    // What the review has found is stored, even if its cause is gone at the next start.
-    yield [{ offset: streamOffset(position) }];
-    throw error;
-  }
+  reportFindings(capture, capture.known.review(survey, capture.selection, capture.ownership.isMaintained));
+  await skipUnreadable(capture, survey);
   if (capture.known.pending.length === 0) return;
   await beginLateSnapshot(capture, context);
   yield* readSnapshot(capture, position, null, context.log);
 }
 
-/** Runs until the connection ends. */
+export interface StreamDeps {
+  readonly capture: Capture;
+  readonly backfill: Backfill;
+  readonly repairs: Repairs;
+}
+
+/** Runs until the connection ends, or the stream has to start again with the publication of inserts. */
 export async function* streamChanges(
   context: SourceContext<ChangeOptions>,
-  capture: Capture,
-  backfill: Backfill,
+  { capture, backfill, repairs }: StreamDeps,
   position: Position,
   first: Survey,
 ): AsyncGenerator<readonly SourceRecord[]> {
-  const { slot: name, publication } = capture.ownership;
+  const { slot: name, publication, insertsPublication } = capture.ownership;
+  const readsInserts = (survey: Survey): boolean => survey.publication?.inserts === "readable";
   await using session = await Session.open(context, "replication");
   using stream = new ReplicationStream(session, context);
-  await stream.start(name, publication, position.lsn);
+  await stream.start(
+    name,
+    readsInserts(first) ? [publication, insertsPublication!] : [publication],
+    position.lsn,
+  );
   // The server would silently start at the slot's position. Only now can nobody else move the slot.
   const slot = await readSlot(capture);
   if (slot === null || isAhead(slot, position.lsn))
     throw retriable("the slot has moved since it was checked");
   context.onStored((offset) => stream.confirm(readOffset(offset).position?.lsn ?? 0n));
+  context.onRefused?.(repairs.refuseRecord);
+  capture.events.onUnconvertible = repairs.refuse;
   const progress = new StreamProgress(position, slot.walEnd);
-  const reader = new ChangeReader(capture, progress, backfill);
+  const reader = new ChangeReader(capture, progress, backfill, repairs);
   // A survey waits for the stream to catch up, so that the changes before a DDL statement come first.
   const surveys = [first];
   let reviewedMs = performance.now();
   for (let messages: readonly Message[] = []; ; ) {
-    if (!progress.isResuming && (await backfill.readAhead())) stream.ping();
+    const deletes = progress.isResuming ? null : await backfill.step();
+    if (deletes !== null) stream.ping();
+    if (deletes?.length) yield [...deletes, { offset: reader.offset }];
     if (messages.length === 0) messages = await stream.next();
     const records: SourceRecord[] = [];
     try {
@@ -206,11 +243,15 @@ export async function* streamChanges(
     } finally {
       if (records.length > 0) yield records;
     }
-    if (messages.length > 0) {
+    yield* reader.finishTruncate();
+    if (messages.length > 0 && !progress.isInTransaction) {
+      repairs.review(surveys[0]!);
       yield* reviewTables(context, capture, surveys.shift()!, { lsn: progress.lsn, partial: null });
     } else if (performance.now() - reviewedMs >= heartbeatMs(context.options)) {
-      const { survey, hasChanged } = await reviewPublication(capture);
-      if (hasChanged || surveys.length === 0) surveys.push(survey);
+      const before = await capture.surveyIfUnlocked();
+      const { survey, hasChanged } = before === null ? {} : await reviewPublication(capture, before);
+      if (survey !== undefined && readsInserts(survey) !== readsInserts(first)) return;
+      if (survey !== undefined && (hasChanged || surveys.length === 0)) surveys.push(survey);
       reviewedMs = performance.now();
     }
   }

@@ -1,10 +1,10 @@
-// test: postgres-changes harms neither the application nor another connector, and follows DDL or stops.
+// test: postgres-changes harms neither the application nor another connector, and follows DDL or flags
+// its table.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import {
   ChangeFixture,
   type ChangeReader,
   envelopeOf,
-  type Options,
   summary,
 } from "../../../test/connect/change-reader.ts";
 import type { DatabaseServer } from "../../../test/connect/servers/database-server.ts";
@@ -23,15 +23,10 @@ const partitioned = `CREATE TABLE t (id int PRIMARY KEY, n int NOT NULL DEFAULT 
   INSERT INTO t VALUES (1), (2);`;
 const admin = { "database.user": "admin" };
 const onlyT = { ...admin, "table.include.list": "public.t" };
+const autoset = { "replica.identity.autoset.values": "public.t:FULL" };
+const stale = "stale-rows:public.t";
+const fullTables = "SELECT relname FROM pg_class WHERE relreplident = 'f'";
 const defaults = { ...admin, "slot.name": null };
-
-/** Reads until the connector stops, and returns the option that lets it continue. */
-async function stopOf(reader: ChangeReader, problem: RegExp): Promise<Options> {
-  const error: Error = await reader.until(() => false).then(expect.unreachable as never, (thrown) => thrown);
-  expect(error).toMatchObject({ name: "ConfigError", message: expect.stringMatching(problem) });
-  await reader[Symbol.asyncDispose]();
-  return { "accept.stale.rows": /add (\S+) to/.exec(error.message)?.[1] };
-}
 
 const untilSeen = async (reader: ChangeReader, last: string): Promise<string[]> =>
   (await reader.until((records) => records.some((record) => summary(record) === last))).map(summary);
@@ -49,28 +44,63 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
   afterAll(() => Promise.all([server?.[Symbol.asyncDispose](), cluster?.stop()]));
 
   describe("and the application", () => {
-    it("blocks no table, and captures the changes to one without a key", async () => {
+    it("alters no table, captures the inserts of one without a key, and flags its updates", async () => {
+      await using shop = await shopWith("CREATE TABLE t AS SELECT 1 AS n");
+      const first = await shop.run(onlyT);
+      await shop.db.sql("INSERT INTO t VALUES (2)");
+      const second = await shop.run(onlyT, first.offset);
+      expect([first.summaries, second.summaries, [...shop.flags.ids]]).toEqual([["r t"], ["c t"], []]);
+      await shop.db.sql("UPDATE t SET n = 3; DELETE FROM t; SELECT pg_stat_force_next_flush()");
+      const reader = shop.start(onlyT, second.offset);
+      await reader.flagged("no-identity:public.t");
+      await reader[Symbol.asyncDispose]();
+      expect(await shop.db.sql(fullTables)).toEqual([]);
+      expect(shop.raised.get("no-identity:public.t")?.repair).toMatch(/autoset\.values=public\.t:FULL$/);
+
+      await using again = shop.start({ ...onlyT, ...autoset }, reader.offset);
+      expect(await again.flagged(stale)).toMatch(/may have had changes .* has no key/);
+      await shop.db.sql("INSERT INTO t VALUES (4); UPDATE t SET n = 5");
+      expect([await again.summaries(), [...shop.flags.ids]]).toEqual([["c t", "u t"], [stale]]);
+    });
+
+    it("alters only the tables that replica.identity.autoset.values names", async () => {
       await using shop = await shopWith("CREATE TABLE t AS SELECT 1 AS n; CREATE TABLE u AS SELECT 1 AS n");
-      const { offset } = await shop.run(onlyT);
-      await shop.db.sql("BEGIN; DELETE FROM t; ROLLBACK");
+      const { offset } = await shop.run({ ...admin, ...autoset });
       await shop.db.sql("DELETE FROM u; UPDATE t SET n = 2; DELETE FROM t");
-      expect((await shop.run(onlyT, offset)).summaries).toEqual(["u t", "d t"]);
-      const full = await shop.db.sql("SELECT relname FROM pg_class WHERE relreplident = 'f'");
-      expect(full).toEqual([{ relname: "t" }]);
+      expect((await shop.run(admin, offset)).summaries).toEqual(["u t", "d t"]);
+      expect(await shop.db.sql(fullTables)).toEqual([{ relname: "t" }]);
+    });
+
+    it("reads a publication of inserts that is newer than its slot only when that is safe", async () => {
+      await using shop = await shopWith(table("t"));
+      const { offset } = await shop.run(admin);
+      const { readsInserts: _, ...known } = JSON.parse(String(offset.known_tables));
+      await shop.db.sql(`DROP PUBLICATION ottla_${shop.db.name}_inserts`);
+      await shop.db.sql("INSERT INTO t VALUES (1); CREATE TABLE u AS SELECT 1 AS n");
+      await using reader = shop.start(admin, { ...offset, known_tables: JSON.stringify(known) });
+      expect(await reader.summaries()).toEqual(["c t 1"]);
+      // The stream ends once the slot has passed the publication, and the task then starts it again.
+      expect(await reader.until(() => shop.db.sql("CHECKPOINT").then(() => false))).toEqual([]);
+      await reader[Symbol.asyncDispose]();
+      await using again = shop.start(admin, reader.offset);
+      expect(await untilSeen(again, "r u")).toEqual(["r u"]);
+      await shop.db.sql("INSERT INTO u VALUES (2)");
+      expect([await again.summaries(), [...shop.flags.ids]]).toEqual([["c u"], []]);
     });
 
     it("does not block a new partition of a table without a key while it is stopped", async () => {
       await using shop = await shopWith(partitioned.replace("PRIMARY KEY", ""));
-      const { offset } = await shop.run(onlyT);
+      const options = { ...onlyT, ...autoset };
+      const { offset } = await shop.run(options);
       await shop.db.sql(`CREATE TABLE p3 PARTITION OF t FOR VALUES IN (3);
         INSERT INTO t VALUES (3); UPDATE t SET n = 1`);
-      await using reader = shop.start(onlyT, offset);
+      await using reader = shop.start(options, offset);
       expect(await untilSeen(reader, "r t")).toEqual(["u t", "u t", "r t"]);
     });
 
     it("captures the changes that follow a first key, and reads the rows again with it", async () => {
       await using shop = await shopWith("CREATE TABLE t AS SELECT generate_series(1, 3) AS id, 0 AS n");
-      const { offset } = await shop.run(admin);
+      const { offset } = await shop.run({ ...admin, ...autoset });
       await shop.db.sql("ALTER TABLE t ADD PRIMARY KEY (id)");
       {
         await using idle = shop.start(admin, offset);
@@ -82,15 +112,15 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       expect(events.filter((each) => /^[udr] /.test(each))).toEqual(["u t 1", "d t 2", "r t 1", "r t 3"]);
     });
 
-    it("unblocks a table whose key is dropped, and continues when the key is back", async () => {
+    it("unblocks a table whose key is dropped, and reads it again when the key is back", async () => {
       await using shop = await shopWith(table("t", 1));
       await using reader = shop.start(admin);
       await reader.drain();
-      const reading = untilSeen(reader, "u t 1");
       await shop.db.sql("ALTER TABLE t DROP CONSTRAINT t_pkey");
-      await expect.poll(() => shop.db.sql("SELECT FROM pg_class WHERE relreplident = 'f'")).toHaveLength(1);
-      await shop.db.sql("ALTER TABLE t ADD PRIMARY KEY (id); UPDATE t SET n = 5");
-      expect(await reading).toEqual(["u t 1"]);
+      await reader.flagged("no-identity:public.t");
+      await shop.db.sql("UPDATE t SET n = 5; ALTER TABLE t ADD PRIMARY KEY (id)");
+      expect(await untilSeen(reader, "r t 1")).toEqual(["r t 1"]);
+      expect([[...shop.flags.ids], await shop.db.sql(fullTables)]).toEqual([[stale], []]);
     });
 
     it("captures the other tables while a new one is being indexed", async () => {
@@ -132,11 +162,11 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await using shop = await shopWith(`CREATE TABLE u AS SELECT generate_series(1, 2) AS n; ${table("t")}`);
       await shop.db.sql("DELETE FROM u WHERE n = 2; SELECT pg_stat_force_next_flush()");
       await using other = await shop.db.session();
-      await other.sql("BEGIN; TABLE u");
+      await other.sql("BEGIN; LOCK u IN SHARE UPDATE EXCLUSIVE MODE");
       const options = { ...admin, "snapshot.mode": mode };
       const { offset, summaries, warnings } = await shop.run(options);
       expect(summaries).toEqual([]);
-      expect(warnings).toMatch(/public\.u was too busy .* REPLICA IDENTITY FULL/);
+      expect(warnings).toMatch(/public\.u was too busy/);
       await other.sql("INSERT INTO u VALUES (3); COMMIT");
       await using reader = shop.start(options, offset);
       expect((await reader.take(2)).map(summary)).toEqual(["r u", "r u"]);
@@ -144,7 +174,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
 
     it.each(["PRIMARY KEY", "UNIQUE"])("keeps a row whose duplicate goes before ADD %s", async (key) => {
       await using shop = await shopWith("CREATE TABLE t (id int NOT NULL, n int)");
-      const { offset } = await shop.run(admin);
+      const { offset } = await shop.run({ ...admin, ...autoset });
       await shop.db.sql(`INSERT INTO t VALUES (1, 1), (1, 2); DELETE FROM t WHERE n = 2;
         ALTER TABLE t ADD ${key} (id)`);
       await using reader = shop.start(admin, offset);
@@ -160,25 +190,23 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       expect(reader.hasWarned(/rows of the new table public\.u/)).toBe(true);
     });
 
-    it("stops if most rows of a new table are deleted before it is published", async () => {
+    it("raises a flag if most rows of a new table are deleted before it is published", async () => {
       await using shop = await shopWith(table("t"));
       const { offset } = await shop.run(admin);
       await shop.db.sql(
         `${table("u", 0, 1, 2)} DELETE FROM u WHERE id < 2; SELECT pg_stat_force_next_flush()`,
       );
-      const problem = /rows of the new table public\.u seem to have been deleted/;
-      let reader = shop.start(admin, offset);
-      await stopOf(reader, problem);
-      reader = shop.start(admin, reader.offset);
-      await using again = shop.start({ ...admin, ...(await stopOf(reader, problem)) }, reader.offset);
-      expect(await untilSeen(again, "r u 2")).toEqual(["r u 2"]);
+      await using reader = shop.start(admin, offset);
+      expect(await untilSeen(reader, "r u 2")).toEqual(["r u 2"]);
+      expect([...shop.flags.ids]).toEqual(["missed-events:public.u"]);
     });
 
     it("continues when a key is widened", async () => {
       await using shop = await shopWith(table("t", 1));
       const { offset } = await shop.run(admin);
       await shop.db.sql("ALTER TABLE t ALTER id TYPE bigint; INSERT INTO t VALUES (2)");
-      expect((await shop.run(admin, offset)).summaries).toEqual(["c t 2"]);
+      await using reader = shop.start(admin, offset);
+      expect(await untilSeen(reader, "r t 2")).toEqual(["c t 2", "r t 1", "r t 2"]);
     });
 
     it("names an uncaptured table that an existing publication blocks", async () => {
@@ -239,10 +267,15 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       const { lsn } = (await shop.run({ "slot.name": "debezium" })).offset;
       await shop.db.sql("INSERT INTO t VALUES (1)");
       const second = { ...defaults, name: "second" };
-      await expect(shop.run(second)).rejects.toThrow(/set slot\.name=debezium to continue/);
+      const { offset } = await shop.run(second);
+      expect([offset.slot, [...shop.flags.ids]]).toEqual([
+        expect.stringMatching(/^ottla_second_/),
+        ["unread-slot:debezium"],
+      ]);
       expect((await shop.run(defaults, { lsn, skip: 0 })).summaries).toEqual(["c t 1"]);
-      expect((await shop.run(second)).offset.slot).toMatch(/^ottla_second_/);
-      expect((await shop.run(defaults)).offset.slot).toBe("debezium");
+      await shop.db.sql("SELECT pg_drop_replication_slot('debezium')");
+      await shop.run(second, offset);
+      expect([...shop.flags.ids]).toEqual([]);
     });
   });
 
@@ -284,21 +317,19 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
         true,
         table("t", 1),
         "ALTER TABLE t RENAME id TO k; INSERT INTO t VALUES (2)",
-        /from id to k, [^;]*; delete its rows/,
+        /from id to k/,
         "r t 2",
       ],
-    ])("stops if a table %s, and reads it again", async (_how, isRunning, setup, change, problem, row) => {
+    ])("flags a table that %s, and reads it again", async (_how, isRunning, setup, change, problem, row) => {
       await using shop = await shopWith(setup, publication);
       let reader = shop.start(onlyT);
       await reader.drain();
       if (!isRunning) await reader[Symbol.asyncDispose]();
       await shop.db.sql(change);
       if (!isRunning) reader = shop.start(onlyT, reader.offset);
-      await stopOf(reader, problem);
-      reader = shop.start(onlyT, reader.offset);
-      const accepted = await stopOf(reader, problem);
-      await using again = shop.start({ ...onlyT, ...accepted }, reader.offset);
-      await untilSeen(again, row);
+      await using running = reader;
+      await untilSeen(running, row);
+      expect(await running.flagged(stale)).toMatch(problem);
     });
 
     it("continues if the replaced table had no rows, and after a reset", async () => {
@@ -332,13 +363,21 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       expect([...records.map(summary), ...(await reader.summaries())]).toEqual(["c t 7"]);
     });
 
-    it("stops if a partition is dropped", async () => {
-      await using shop = await shopWith(partitioned, publication);
+    it.each([
+      ["a partition is dropped", "DROP TABLE p1", {}, [stale]],
+      ["a partition is truncated", "TRUNCATE p1", {}, [stale]],
+      ["a partition is dropped after its first row", "INSERT INTO t VALUES (3); DROP TABLE p3", {}, [stale]],
+      ["an empty partition is dropped", "DROP TABLE p3", {}, []],
+      ["a partition is rewritten", "VACUUM FULL p1", {}, []],
+      ["stale rows are accepted", "DROP TABLE p1", { "accept.stale.rows": "public.t" }, []],
+    ])("continues if %s", async (_name, change, more, flags) => {
+      await using shop = await shopWith(`${partitioned} CREATE TABLE p3 PARTITION OF t DEFAULT`, publication);
       const { offset } = await shop.run(onlyT);
-      await shop.db.sql("DROP TABLE p1");
-      const reader = shop.start(onlyT, offset);
-      const accepted = await stopOf(reader, /a partition of public\.t has been detached/);
-      expect((await shop.run({ ...onlyT, ...accepted }, reader.offset)).summaries).toEqual([]);
+      await shop.db.sql(change);
+      await shop.db.sql("UPDATE t SET n = 1 WHERE id = 2");
+      await using reader = shop.start({ ...onlyT, ...more }, offset);
+      expect([...(await reader.summaries()), ...(await reader.summaries())].at(-1)).toBe("u t 2");
+      expect([...shop.flags.ids]).toEqual(flags);
     });
   });
 
@@ -350,12 +389,15 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
     expect(await untilSeen(reader, "r u 1")).toEqual(["c draft 1", "r u 1"]);
   });
 
-  it("refuses two tables with one topic, and an included table without its schema", async () => {
+  it("flags two tables with one topic, and refuses an included table without its schema", async () => {
     await using shop = await shopWith(table("a_b") + table('"a b"'));
-    await expect(shop.run(admin)).rejects.toThrow("share the topic shop.public.a_b");
     const bare = { ...admin, "table.include.list": "a_b" };
     await expect(shop.run(bare)).rejects.toThrow("lacks its schema; write public.a_b");
-    await shop.run({ ...admin, "table.include.list": "public.a_b" });
+    await shop.run(admin);
+    const [option, value] = shop.raised.get("shared-topic:shop.public.a_b")!.set!;
+    shop.flags.clear("shared-topic:shop.public.a_b");
+    await shop.run({ ...admin, [option]: value });
+    expect([...shop.flags.ids]).toEqual([]);
   });
 
   it.each([
@@ -380,28 +422,56 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
     await expect.poll(async () => (await shop.slot())?.confirmed).toBeGreaterThanOrEqual(Number(row!.lsn));
   });
 
-  it("stops at a truncate unless skipped.operations says what to do", async () => {
-    await using shop = await shopWith(table("t", 1));
+  it.each([
+    [null, [], [stale]],
+    ["t", [], [stale]],
+    ["none", ["t t"], []],
+  ])("emits or flags a truncate (skipped.operations=%s)", async (skipped, events, flags) => {
+    await using shop = await shopWith(table("t", 1) + table("empty"));
     const { offset } = await shop.run(admin);
-    await shop.db.sql("TRUNCATE t");
-    const reader = shop.start(admin, offset);
-    await stopOf(reader, /public\.t was truncated/);
-    expect((await shop.run({ ...admin, "skipped.operations": "none" }, reader.offset)).summaries).toEqual([
-      "t t",
-    ]);
+    await shop.db.sql(`TRUNCATE t; ${skipped === "none" ? "" : "TRUNCATE empty;"} INSERT INTO t VALUES (2)`);
+    const { summaries } = await shop.run({ ...admin, "skipped.operations": skipped }, offset);
+    expect([summaries, [...shop.flags.ids]]).toEqual([[...events, "c t 2"], flags]);
   });
 
-  it.each([null, "filtered"])("stops if a table is removed from the publication (mode %s)", async (mode) => {
+  it("flags a table that is removed from the publication, until its command is run", async () => {
     await using shop = await shopWith(table("t", 1) + table("u"), "FOR TABLE t, u");
-    const options = { ...admin, "publication.autocreate.mode": mode };
+    const options = { ...admin, "table.include.list": "public.t,public.u" };
+    const { offset } = await shop.run(options);
+    await shop.db.sql("ALTER PUBLICATION dbz_publication DROP TABLE t; INSERT INTO u VALUES (1)");
+    await using reader = shop.start(options, offset);
+    expect([await reader.summaries(), [...shop.flags.ids]]).toEqual([["c u 1"], ["unpublished:public.t"]]);
+    await shop.db.sql(shop.raised.get("unpublished:public.t")!.repair!);
+    await untilSeen(reader, "r t 1");
+    expect([...shop.flags.ids]).toEqual([stale]);
+  });
+
+  it("flags a table that it had to publish again", async () => {
+    await using shop = await shopWith(table("t", 1) + table("u"), "FOR TABLE t, u");
+    const options = { ...admin, "publication.autocreate.mode": "filtered" };
     const { offset } = await shop.run(options);
     await shop.db.sql("ALTER PUBLICATION dbz_publication DROP TABLE t");
-    await stopOf(shop.start(options, offset), /public\.t may have changes that were not captured/);
+    await using reader = shop.start(options, offset);
+    expect(await reader.flagged(stale)).toMatch(
+      /public\.t may have had changes while they were not published/,
+    );
+  });
+
+  it("flags a new table that it may not read, and captures the others", async () => {
+    await using shop = await shopWith(table("t"), "FOR TABLE t");
+    const { offset } = await shop.run();
+    await shop.db.sql(
+      `${table("u", 1)} REVOKE ALL ON u FROM reader; ALTER PUBLICATION dbz_publication ADD TABLE u`,
+    );
+    await using reader = shop.start({}, offset);
+    expect(await reader.flagged("outdated-rows:public.u")).toMatch(/GRANT SELECT ON "public"."u"/);
+    await shop.db.sql("INSERT INTO t VALUES (1)");
+    expect(await reader.summaries()).toEqual(["c t 1"]);
   });
 
   it("does not read a table with a deferrable key again for a row that is inserted and deleted", async () => {
     await using shop = await shopWith(table("t", 1).replace("KEY", "KEY DEFERRABLE"));
-    const { offset } = await shop.run(admin);
+    const { offset } = await shop.run({ ...admin, ...autoset });
     await shop.db.sql("INSERT INTO t VALUES (2); DELETE FROM t WHERE id = 2");
     await using reader = shop.start(admin, offset);
     const events = [...(await reader.summaries()), ...(await reader.summaries())];

@@ -2,9 +2,11 @@
 import { setField } from "../../../base/objects.ts";
 import { asOptional, type Field, type Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
+import type { Flags } from "../../flags.ts";
 import { type ColumnRules, type Digests, placeholderFor } from "./column-rules.ts";
-import { type ColumnType, columnType, type TypeContext, textType } from "./column-types.ts";
+import { type ColumnType, columnType, type Loss, type TypeContext, textType } from "./column-types.ts";
 import type { Relation, RelationColumn, Tuple } from "./pgoutput.ts";
+import { flagId } from "./table-flags.ts";
 import { columnNames, fullName, type TableName } from "./table-selection.ts";
 
 /** What only the catalog knows about a table. It may be newer than the changes that are being read. */
@@ -22,6 +24,7 @@ export interface FormatContext extends TypeContext {
   readonly rules: ColumnRules;
   readonly digests: Digests;
   readonly warn: (message: string) => void;
+  readonly flags: Flags;
 }
 
 /** What the schemas require. A registry refuses a version that requires more than the one before. */
@@ -185,12 +188,13 @@ export class TableFormat {
   #column(column: RelationColumn, isKey: boolean): Column {
     const { options, warn, digests } = this.#context;
     const { relation, details } = this.#source;
+    const onLoss = (loss: Loss): void => this.#flagLoss(column.name, loss);
     const plain = details?.matrices.includes(column.name)
       ? textType
-      : columnType(this.#context, column.typeOid, column.typeModifier);
+      : columnType({ ...this.#context, onLoss }, column.typeOid, column.typeModifier);
     const { schema, parse, constant } = this.#masked(column, plain, isKey);
     const placeholder = placeholderFor(schema, options["unavailable.value.placeholder"], digests);
-    const mode = options["event.converting.failure.handling.mode"];
+    const mode = options["event.converting.failure.handling.mode"] ?? "fail";
     const place = `${fullName(this.target)}.${column.name}`;
     const read: Column["read"] = (text) => {
       if (constant !== undefined) return constant;
@@ -206,6 +210,39 @@ export class TableFormat {
       }
     };
     return { name: column.name, index: relation.columns.indexOf(column), schema, read };
+  }
+
+  #flagLoss(column: string, loss: Loss): void {
+    const { options, flags } = this.#context;
+    const name = fullName(this.target);
+    if (loss === "months" && options["interval.handling.mode"] === null) {
+      flags.raise({
+        id: flagId("rounded-intervals", name),
+        problem:
+          `${name}.${column} has intervals with months, which are counted as 30.4375 days. The repair ` +
+          "emits all intervals as ISO 8601 strings, and reads this table again. To keep microseconds, set " +
+          "interval.handling.mode=numeric instead.",
+        repair: flags.command("set", "interval.handling.mode=string"),
+      });
+    } else if (loss !== "months" && !options["accept.lossy.values"]) {
+      const problem = `Values of ${name}.${column} lose their ${loss}, for which the schema has no room.`;
+      flags.raise({ id: flagId("lossy-values", name), problem, set: ["accept.lossy.values", "true"] });
+    }
+  }
+
+  /** The names of the relation's columns. */
+  get columnNames(): string[] {
+    return this.#source.relation.columns.map(({ name }) => name);
+  }
+
+  /** A row that has only its key, or null if the fields are not those of this table's key. */
+  rowWith(fields: Row): Row | null {
+    const kindOf = ({ type }: Schema): string => (/^(int|float)/.test(type) ? "number" : type);
+    const fits = ({ name, schema }: Column): boolean =>
+      (typeof fields[name]).replace("bigint", "number") === kindOf(schema);
+    if (!this.#key.every(fits)) return null;
+    const inKey = (column: Column): boolean => this.#key.some(({ index }) => index === column.index);
+    return Object.fromEntries(this.#values.map((it) => [it.name, inKey(it) ? fields[it.name] : null]));
   }
 
   /** Whether events have the column at this position. */

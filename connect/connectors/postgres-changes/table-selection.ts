@@ -48,6 +48,10 @@ export interface Table extends TableName {
   readonly isBornPartition: boolean;
   /** Without a replica identity, a table rejects the updates and deletes that are published. */
   readonly hasIdentity: boolean;
+  readonly hasFullIdentity: boolean;
+  /** From version 18 on: "v" if it has a virtual generated column, else "s" if it has a stored one. */
+  readonly generated: "" | "s" | "v";
+  readonly hasGeneratedKey: boolean;
   /** Whether it has a primary key that can be its replica identity. Partitions inherit one. */
   readonly hasKey: boolean;
   /** Whether any unique index could be the key of its events. */
@@ -60,26 +64,64 @@ export interface Table extends TableName {
   readonly changes: number;
 }
 
+export interface ColumnVersion {
+  readonly number: number;
+  readonly name: string;
+  readonly type: string;
+  /** Changes with every ALTER TABLE that concerns the column. */
+  readonly version: string;
+  readonly isGenerated: boolean;
+  /** Whether rows that are older than the column have a value in it. */
+  readonly isFilled: boolean;
+  /** Those of an enum, oldest first. */
+  readonly labels: readonly string[] | null;
+}
+
+/** What shows that a table's rows have changed without events. */
+export interface TableVersion {
+  readonly oid: number;
+  /** Changes when the table is truncated or rewritten. */
+  readonly file: number;
+  /** An estimate. */
+  readonly rows: number;
+  /** Whether a partition holds no data at all. Null while it is locked. */
+  readonly isEmpty: boolean | null;
+  /** Tells a truncate from VACUUM FULL if the file has changed. */
+  readonly mayBeTruncated: boolean;
+  /** The names of the columns whose default stands in for older rows. */
+  readonly filled: readonly string[];
+  /** The captured columns, for a table that events are attributed to. */
+  readonly columns: readonly ColumnVersion[];
+}
+
 /** What a publication sends of a table. */
 export interface Published {
   readonly columns: readonly string[] | null;
   readonly rowFilter: string | null;
   /** Whether it was added by name, rather than with its schema or with all tables. */
   readonly isListed: boolean;
+  /** Whether it is in the connector's second publication, which sends neither updates nor deletes. */
+  readonly isInsertOnly: boolean;
 }
 
 export interface Publication {
   readonly operations: Readonly<Record<"insert" | "update" | "delete" | "truncate", boolean>>;
   /** By OID. Partitions are listed either one by one, or as their partitioned table. */
   readonly tables: ReadonlyMap<number, Published>;
-  /** The tables that were added by name. */
-  readonly listed: ReadonlySet<number>;
+  /** The tables that were added by name, each with the name of its publication. */
+  readonly listed: ReadonlyMap<number, string>;
+  readonly isViaRoot: boolean;
+  readonly sendsGenerated: boolean;
+  /** The state of the second publication. A slot fails at changes that are older than a publication. */
+  readonly inserts: "missing" | "newer than the slot" | "readable";
 }
 
 export interface Survey {
   readonly tables: ReadonlyMap<number, Table>;
   readonly publication: Publication | null;
   readonly captured: readonly CapturedTable[];
+  /** Of the captured tables and their targets, by OID. */
+  readonly versions: ReadonlyMap<number, TableVersion>;
   /** The highest OID of any relation. */
   readonly lastOid: number;
   /** The end of the WAL when the catalog had been read. */
@@ -96,6 +138,9 @@ export interface CapturedTable {
 }
 
 export const fullName = ({ schema, name }: TableName): string => `${schema}.${name}`;
+/** A pattern that matches the name. A comma is spelled as its code, because it separates patterns. */
+export const patternOf = (name: string): string =>
+  name.replace(/[^\p{L}\d_.]/gu, (character) => `\\x{${character.codePointAt(0)!.toString(16)}}`);
 export const columnNames = (tables: readonly TableName[], column: string): string[] =>
   tables.map((table) => `${fullName(table)}.${column}`);
 export const sqlIdentifier = (name: string): string => `"${name.replaceAll('"', '""')}"`;

@@ -1,4 +1,5 @@
-// test: PostgreSQL from Debian's package, set up for logical replication.
+// test: PostgreSQL, set up for logical replication: Debian's, or version 18 from conda-forge if
+// OTTLA_POSTGRES is 18.
 
 import { globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,12 +15,35 @@ import {
   type Session,
   testDatabase,
 } from "./database-server.ts";
-import { giveAway, run, ServerProcess, serverFolder, serverTimeZone, unprivileged } from "./server.ts";
+import {
+  giveAway,
+  install,
+  run,
+  ServerProcess,
+  serverFolder,
+  serverTimeZone,
+  unprivileged,
+} from "./server.ts";
 
-const [bin] = globSync("/usr/lib/postgresql/*/bin");
+export interface PostgresBuild {
+  readonly bin: string;
+  /** Why it is not installed, for `skipWhen`. */
+  readonly missing: string | null;
+}
 
-export const missingPostgres: string | null =
-  bin === undefined ? "PostgreSQL is not installed (apt-get install postgresql)" : null;
+export function postgres18(): PostgresBuild {
+  const { folder, missing } = install("postgres-18");
+  return { bin: join(folder, "bin"), missing };
+}
+
+function debianBuild(): PostgresBuild {
+  const [bin = ""] = globSync("/usr/lib/postgresql/*/bin");
+  return { bin, missing: bin === "" ? "PostgreSQL is not installed (apt-get install postgresql)" : null };
+}
+
+const defaultBuild = process.env.OTTLA_POSTGRES === "18" ? postgres18() : debianBuild();
+
+export const missingPostgres: string | null = defaultBuild.missing;
 
 const grants = `
   GRANT CREATE ON SCHEMA public TO writer;
@@ -41,14 +65,42 @@ async function open(port: number, database: string, user: Role): Promise<Session
   };
 }
 
-export async function startPostgres(options: DatabaseServerOptions = {}): Promise<DatabaseServer> {
+export interface Standby extends AsyncDisposable {
+  readonly port: number;
+  session(database: string): Promise<Session>;
+}
+
+export interface PostgresServer extends DatabaseServer {
+  /** A streaming standby that can keep copies of the slots. */
+  startStandby(): Promise<Standby>;
+}
+
+async function startStandby(bin: string, primaryPort: number, settings: readonly string[]): Promise<Standby> {
+  const folder = serverFolder();
+  giveAway(folder);
+  const asUser = { ...unprivileged, cwd: folder };
+  const primary = `host=127.0.0.1 port=${primaryPort} user=admin password='${password}' dbname=postgres`;
+  const copy = ["-D", "data", "-d", primary, "-R", "-C", "-S", "standby", "-c", "fast", "-N"];
+  await run(join(bin, "pg_basebackup"), copy, asUser);
+  const port = await freePort();
+  const own = [...settings, "hot_standby_feedback=on"].flatMap((setting) => ["-c", setting]);
+  const server = new ServerProcess(join(bin, "postgres"), ["-D", "data", "-p", String(port), ...own], asUser);
+  const session = (database: string): Promise<Session> => open(port, database, "admin");
+  await server.until(async () => (await session("postgres"))[Symbol.asyncDispose]());
+  return { port, session, [Symbol.asyncDispose]: () => server.remove(folder, "SIGQUIT") };
+}
+
+export async function startPostgres(
+  options: DatabaseServerOptions = {},
+  { bin } = defaultBuild,
+): Promise<PostgresServer> {
   const folder = serverFolder();
   const certificates = makeCertificates(folder);
   writeFileSync(join(folder, "password"), password);
   giveAway(folder);
   const asUser = { ...unprivileged, cwd: folder };
   const login = ["-U", "admin", "--auth=scram-sha-256", "--pwfile=password"];
-  await run(join(bin!, "initdb"), ["-D", "data", ...login, "-N", "-E", "UTF8", "--locale=C"], asUser);
+  await run(join(bin, "initdb"), ["-D", "data", ...login, "-N", "-E", "UTF8", "--locale=C"], asUser);
   const port = await freePort();
   const settings = [
     ...["wal_level=logical", "max_replication_slots=50", "max_wal_senders=50", "fsync=off"],
@@ -65,7 +117,7 @@ export async function startPostgres(options: DatabaseServerOptions = {}): Promis
     await session.sql(text);
   };
   const start = async (): Promise<ServerProcess> => {
-    const started = new ServerProcess(join(bin!, "postgres"), args, asUser);
+    const started = new ServerProcess(join(bin, "postgres"), args, asUser);
     await started.until(() => once("postgres", "SELECT 1"));
     return started;
   };
@@ -83,6 +135,7 @@ export async function startPostgres(options: DatabaseServerOptions = {}): Promis
       await once(name, grants);
       return testDatabase("postgresql", port, name, (role) => open(port, name, role));
     },
+    startStandby: () => startStandby(bin, port, settings),
     async restart() {
       await server.stop("SIGQUIT");
       server = await start();

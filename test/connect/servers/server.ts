@@ -45,7 +45,7 @@ export interface Installation {
 }
 
 /** Returns quickly if the server is already installed. */
-export function install(name: "mysql" | "seaweedfs" | "opensearch" | "hdfs"): Installation {
+export function install(name: "mysql" | "postgres-18" | "seaweedfs" | "opensearch" | "hdfs"): Installation {
   const script = fileURLToPath(new URL("install.sh", import.meta.url));
   const { status, stdout, stderr } = spawnSync("bash", [script, name], { encoding: "utf8" });
   if (status === 0) return { folder: stdout.trim(), missing: null };

@@ -1,0 +1,77 @@
+// Turns the stale keys of a table's topic into delete events, if it is certain that they are the table's.
+import type { SourceRecord } from "../../connector.ts";
+import type { Capture } from "./capture.ts";
+import { type Origin, originAt } from "./change-events.ts";
+import { type Mark, StaleKeys, startOf } from "./stale-keys.ts";
+import { flagId } from "./table-flags.ts";
+import type { TableFormat } from "./table-format.ts";
+import { fullName } from "./table-selection.ts";
+
+const lostKeys = "retention has removed its oldest records; a compacted topic would keep their keys";
+
+export class Deletes implements AsyncDisposable {
+  readonly #capture: Capture;
+  readonly #format: TableFormat;
+  readonly #mark: Mark;
+  readonly #origin: Origin | null;
+  readonly #keys: StaleKeys;
+
+  constructor(capture: Capture, format: TableFormat, mark: Mark, origin: Origin | null = null) {
+    const start = startOf(mark, capture.known.sweptOf(fullName(format.target)));
+    this.#capture = capture;
+    this.#format = format;
+    this.#mark = mark;
+    this.#origin = origin;
+    this.#keys = new StaleKeys(capture.written!, mark, start);
+  }
+
+  /** Returns where the table's topic ends now, or the reason why its stale keys cannot be deleted. */
+  static async mark(capture: Capture, format: TableFormat): Promise<Mark | string> {
+    const name = fullName(format.target);
+    if (format.keySchema === null) return "it has no key";
+    const topic = capture.topicOfDeletes(format);
+    const found = topic === null ? null : await capture.written!.describe(topic);
+    if (topic === null || found === null) return "its deletes reach no topic";
+    const others = [...capture.formats].flatMap(([other, each]) =>
+      other !== name && capture.topicOfDeletes(each) === topic ? other : [],
+    );
+    const sharer = others[0] ?? (found.otherWriters[0] && `the connector ${found.otherWriters[0]}`);
+    return sharer ? `it shares the topic ${topic} with ${sharer}` : { topic, offsets: found.ends };
+  }
+
+  /** Replaces the flag whose repair has not been enough. */
+  static flagUndeleted({ flags }: Capture, name: string, reason: string): void {
+    flags.raise({
+      id: flagId("undeleted-rows", name),
+      problem:
+        `Consumers may keep rows that ${name} no longer has. The connector cannot find them all, because ` +
+        `${reason}. Delete them downstream, or empty the copies and backfill the table.`,
+    });
+    flags.clear(flagId("stale-rows", name));
+  }
+
+  get hasSeveralForms(): boolean {
+    return this.#keys.hasSeveralForms;
+  }
+
+  /** Returns the next records, which may be none, or null at the end. */
+  async next(): Promise<SourceRecord[] | null> {
+    const { done, value: keys } = await this.#keys.pages.next();
+    const origin = this.#origin ?? originAt(null, "incremental");
+    return done ? null : keys.flatMap((key) => this.#capture.events.remove(this.#format, key, origin));
+  }
+
+  /** Call it after the last records. */
+  settleFlags(): void {
+    const { flags, known } = this.#capture;
+    const name = fullName(this.#format.target);
+    known.note(name, { swept: this.#mark });
+    if (!this.#keys.isComplete) Deletes.flagUndeleted(this.#capture, name, lostKeys);
+    else flags.clear(`key-format:${this.#mark.topic}`);
+    flags.clear(flagId("stale-rows", name));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#keys.pages.return(undefined).catch(() => {});
+  }
+}

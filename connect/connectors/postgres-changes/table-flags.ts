@@ -1,0 +1,31 @@
+// The flags of postgres-changes. Their ids are `KIND:schema.table`.
+import type { Flag, Flags } from "../../flags.ts";
+
+export type FlagKind =
+  /** Consumers keep rows that the table has lost. A backfill with deletes repairs that. */
+  | "stale-rows"
+  /** Consumers have rows with other values than the table's. Any backfill repairs these three. */
+  | "outdated-rows"
+  | "refused-rows"
+  | "rounded-intervals"
+  /** These last as long as their cause. */
+  | "unpublished"
+  | "no-identity"
+  | "unread-slot"
+  | "shared-topic"
+  /** The connector cannot repair these. */
+  | "undeleted-rows"
+  | "missed-events"
+  | "lossy-values";
+
+export const flagId = (kind: FlagKind, name: string): string => `${kind}:${name}`;
+
+/** The names that have a flag of this kind. */
+export const flagged = ({ ids }: Flags, kind: FlagKind): string[] =>
+  [...ids].flatMap((id) => (id.startsWith(`${kind}:`) ? id.slice(kind.length + 1) : []));
+
+/** Raises these flags, by name, and clears all others of their kind. */
+export function setFlags(flags: Flags, kind: FlagKind, raised: ReadonlyMap<string, Omit<Flag, "id">>): void {
+  for (const name of flagged(flags, kind)) if (!raised.has(name)) flags.clear(flagId(kind, name));
+  for (const [name, flag] of raised) flags.raise({ ...flag, id: flagId(kind, name) });
+}
