@@ -69,10 +69,13 @@ it("creates, edits, pauses and deletes a connector", {
   await page.getByRole("link", { name: "Tasks", exact: true }).click();
   await page.getByText("Error of task 0").waitFor();
   await checkView("failed");
-  await worker.put("billing", { "connector.class": "vault", topics: "orders", address: "db", pin });
+  await worker.put("billing", { "connector.class": "vault", topics: "orders", address: "leaky", pin });
   await tab.go("connect");
-  await page.getByRole("link", { name: "billing" }).waitFor();
+  await page.getByRole("row", { name: /billing.*Flagged/ }).waitFor();
   await checkView("list");
+  await page.getByRole("link", { name: "billing" }).click();
+  await page.getByText("ottla connect dismiss billing 'leak:shelf <b>2</b>'").waitFor();
+  await checkView("flags");
   await tab.go("connect?tab=workers");
   await page.getByRole("table", { name: "Workers" }).waitFor();
   await tab.check("connect-workers");

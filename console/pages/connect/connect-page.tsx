@@ -50,7 +50,11 @@ const columns: readonly Column<ConnectorRow>[] = [
       warningsOf(row).length > 0 && <Badge tone="warning">{count(warningsOf(row).length)}</Badge>,
     sortBy: (row) => warningsOf(row).length,
   },
-  { title: "Error", wraps: true, cell: (row) => <Text>{firstError(row) ?? ""}</Text> },
+  {
+    title: "Error",
+    wraps: true,
+    cell: (row) => <Text>{firstError(row) ?? row.flags[0]?.problem ?? ""}</Text>,
+  },
 ];
 
 export function ConnectPage(): ReactNode {

@@ -1,13 +1,14 @@
 // One connector: its tasks, settings, offsets and log, and the actions on it.
 import { type ReactNode, useState } from "react";
 import { type Control, controlCommand } from "../../commands/connect.ts";
-import type { ConnectorView, LogLine, TaskRow } from "../../server/connect/connectors.ts";
+import type { ConnectorView, FlagRow, LogLine, TaskRow } from "../../server/connect/connectors.ts";
 import type { Setting } from "../../server/connect/masking.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { TopicLinks } from "../streams/cells.tsx";
 import { ActionButton, ActionDialog, DialogButton } from "../ui/action.tsx";
 import { count, counted, moment, momentWidth } from "../ui/amounts.ts";
+import { CopyButton } from "../ui/controls.tsx";
 import { Badge, Card, Empty, Facts, Notice, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
@@ -38,6 +39,13 @@ const taskColumns: readonly Column<TaskRow>[] = [
     isMinor: true,
     cell: ({ lastProgressMs }) => moment(lastProgressMs),
   },
+];
+
+const flagColumns: readonly Column<FlagRow>[] = [
+  { title: "Since", width: momentWidth, isMinor: true, cell: ({ sinceMs }) => moment(sinceMs) },
+  { title: "Problem", wraps: true, cell: ({ problem }) => <Text>{problem}</Text> },
+  { title: "Repair", wraps: true, cell: ({ repair }) => code(repair) },
+  { title: "Copy", width: 64, cell: ({ repair }) => <CopyButton text={repair} label="Copy the command" /> },
 ];
 
 const settingColumns: readonly Column<Setting>[] = [
@@ -138,6 +146,11 @@ function Connector({ view }: { view: ConnectorView }): ReactNode {
         .map((warning) => (
           <Notice key={warning} tone="warning" text={warning} />
         ))}
+      {view.flags.length > 0 && (
+        <Card isFlush title="Flags" note="Each stays until it is repaired or dismissed">
+          <Table label="Flags" columns={flagColumns} rows={view.flags} keyOf={({ id }) => id} empty={null} />
+        </Card>
+      )}
       <Card>
         <Facts
           facts={{

@@ -9,6 +9,7 @@ const tones = new Map<string, Tone>([
   ["FAILED", "bad"],
   ["TASK FAILED", "bad"],
   ["STALLED", "warning"],
+  ["FLAGGED", "warning"],
   ["UNASSIGNED", "warning"],
   ["RESTARTING", "info"],
 ]);
@@ -22,12 +23,12 @@ export function WorkBadge({ state }: { state: string | null }): ReactNode {
 }
 
 /** A worker calls a connector running even if all its tasks have failed. */
-export function overallState({ state, tasks }: ConnectorRow): string | null {
+export function overallState({ state, tasks, flags }: ConnectorRow): string | null {
   if (state !== "RUNNING") return state;
   if (tasks.some((task) => task.state === "FAILED")) return "TASK FAILED";
-  return tasks.some((task) => task.state === "RUNNING" && (task.trouble ?? task.trace) !== null)
-    ? "STALLED"
-    : state;
+  if (tasks.some((task) => task.state === "RUNNING" && (task.trouble ?? task.trace) !== null))
+    return "STALLED";
+  return flags.length > 0 ? "FLAGGED" : state;
 }
 
 export const hasFailed = (row: ConnectorRow): boolean => overallState(row)?.endsWith("FAILED") === true;

@@ -32,6 +32,15 @@ export interface TaskRow extends Work {
   readonly lastProgressMs: number | null;
 }
 
+/** A problem with the data that the connector has continued past. */
+export interface FlagRow {
+  readonly id: string;
+  readonly problem: string;
+  /** The command that repairs it. */
+  readonly repair: string;
+  readonly sinceMs: number | null;
+}
+
 export interface ConnectorRow extends Work {
   readonly name: string;
   readonly type: string | null;
@@ -39,6 +48,7 @@ export interface ConnectorRow extends Work {
   /** The name of a built-in connector in the manual; otherwise the class. */
   readonly plugin: string;
   readonly tasks: readonly TaskRow[];
+  readonly flags: readonly FlagRow[];
 }
 
 export interface ConnectorView extends ConnectorRow {
@@ -119,13 +129,21 @@ function rowOf(
     trace: safe(trace),
     warnings: textsOf(warnings).map(shown),
   });
-  const { type, connector, tasks } = fieldsOf(status);
+  const { type, connector, tasks, flags } = fieldsOf(status);
   return {
     name,
     type: textOf(type),
     className: config["connector.class"] ?? "",
     plugin: nameOf(config),
     ...workOf(fieldsOf(connector)),
+    flags: itemsOf(flags)
+      .map(fieldsOf)
+      .map(({ id, problem, repair, since }) => ({
+        id: safe(id) ?? "",
+        problem: safe(problem) ?? "",
+        repair: safe(repair) ?? "",
+        sinceMs: Date.parse(textOf(since) ?? "") || null,
+      })),
     tasks: itemsOf(tasks)
       .map(fieldsOf)
       .map((task, at) => {
