@@ -8,7 +8,7 @@ import type { Scenario } from "../cluster/simulation.ts";
 import type { Expiry } from "../cluster/store-sizes.ts";
 import { differences, type Outputs } from "./batch.ts";
 import { definePipeline, keptMark } from "./define.ts";
-import { firstCloserMs, isSink, type Pipeline, recordsOf, topicsOf } from "./pipeline.ts";
+import { firstCloserMs, isSink, isTable, type Pipeline, recordsOf, topicsOf } from "./pipeline.ts";
 
 /** Behind a repartition topic, stream time waits this long for a silent partition even without the option. */
 const idleWaitMs = 2_000;
@@ -27,8 +27,10 @@ export function pipelineScenarioOf(pipeline: Pipeline, seed: number, omitted: re
   const waitsForInput = pace.lags && (sources.length > 1 || random.chance(0.3)) && pipeline.isLive !== true;
   const feeds = Map.groupBy(records, ({ topic, partition }) => `${topic} ${partition}`).values();
   const surroundings = surroundingsOf(random, seed, omitted);
-  const offsets =
-    random.chance(0.2) && !omitted.includes("offsets") ? random.pick(["lost", "back"] as const) : null;
+  // Records that are processed again can be older than the history of a versioned table.
+  const canRewind = pipeline.nodes.every((node) => node.op !== "table" || node.historyMs === 0);
+  const changes = ["lost", canRewind ? "back" : "lost"] as const;
+  const offsets = random.chance(0.2) && !omitted.includes("offsets") ? random.pick(changes) : null;
   return {
     ...surroundings,
     applicationId,
@@ -43,7 +45,7 @@ export function pipelineScenarioOf(pipeline: Pipeline, seed: number, omitted: re
     ],
     feeds:
       pipeline.isLive === true
-        ? [liveFeedOf(records, random)]
+        ? [liveFeedOf(pipeline, records, random)]
         : [...feeds].map((partitionFeed) => feedOf(partitionFeed, pace, random)),
     // The steps only spread the faults over the time in which the feeds are written.
     steps: [[], [], [], []],
@@ -92,10 +94,18 @@ function feedOf(
   });
 }
 
-/** One feed for all partitions. The first gap lets the instances start. */
-function liveFeedOf(records: readonly TopicRecord[], random: SeededRandom): PartitionFeed {
+/** One feed for all partitions, in which tables win ties. The first gap lets the instances start. */
+function liveFeedOf(
+  { nodes }: Pipeline,
+  records: readonly TopicRecord[],
+  random: SeededRandom,
+): PartitionFeed {
   const gapMs = random.pick([2, 10, 40]);
-  return [...Map.groupBy(records, ({ timestamp }) => timestamp).values()].map((chunk, index) => ({
+  const tables = topicsOf(nodes.filter(isTable));
+  const turnOf = ({ topic, timestamp }: TopicRecord): number =>
+    2 * timestamp + Number(!tables.includes(topic));
+  const sorted = records.toSorted((one, other) => turnOf(one) - turnOf(other));
+  return [...Map.groupBy(sorted, turnOf).values()].map((chunk, index) => ({
     records: chunk,
     delayMs: index === 1 ? 1_000 : random.pick([0, 1, 1, 1, 10]) * gapMs,
   }));
