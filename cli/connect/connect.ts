@@ -92,6 +92,7 @@ export function addConnectCommands(program: Command): void {
     .description("change some options of a running connector")
     .action(async (connector: string, changes: Config, options: UrlOptions) => {
       await requestWorker(await workerOf(options), "PATCH", `${connectorPath(connector)}/config`, changes);
+      progress(`${visible(connector)} is changed; if a file defines it, make the same change there`);
     });
   withUrl(connect.command("dismiss"))
     .argument("<name>", "the connector's name")

@@ -99,7 +99,12 @@ it.each<[string, number, Config, Config, Config, Given[]]>([
   expect(await recordsOf(cluster, topic)).toHaveLength(24);
   await worker.request("POST", `/ottla/connectors/${topic}/dismiss`, { flag: `key-format:${topic}` });
   await write(topic, next, after);
-  await write(topic, rows("int16"), { ...before, "key.format.change.topics": topic });
+});
+
+it("key.format.change.topics allows another format", async () => {
+  await create("allowed", 3);
+  await write("allowed", rows("int32"));
+  await write("allowed", rows("string"), { "key.format.change.topics": "allowed" });
 });
 
 it("two tables share a topic although their plain JSON keys differ only in a field's type", async () => {

@@ -177,6 +177,12 @@ export class Backfill implements AsyncDisposable {
     this.#nextTable();
   }
 
+  #skipDeletes(reason: string): void {
+    Deletes.flagUndeleted(this.#capture, this.#name, reason);
+    this.#deleting.delete(this.#queue[0]!);
+    this.#mark = null;
+  }
+
   async #deleteSome(): Promise<SourceRecord[]> {
     const { format, table } = this.#query!.target;
     this.#deletes ??= new Deletes(this.#capture, format, this.#mark!);
@@ -232,11 +238,9 @@ export class Backfill implements AsyncDisposable {
     if (query.order.length === 0) throw new UnreadableTable("it has no key");
     if (this.#key === null) capture.flags.clear(flagId("refused-rows", fullName(target.table)));
     if (this.#mark === null && this.#deleting.has(target.table.oid)) {
-      const mark = query.isCustom
-        ? "its snapshot has a custom query"
-        : await Deletes.mark(capture, target.format);
-      if (typeof mark === "string") Deletes.flagUndeleted(capture, fullName(target.table), mark);
-      if (typeof mark === "string") this.#deleting.delete(target.table.oid);
+      const mark = await Deletes.mark(capture, target.format);
+      if (query.isCustom) this.#skipDeletes("its snapshot has a custom query");
+      else if (typeof mark === "string") this.#skipDeletes(mark);
       else this.#mark = mark;
     }
     if (query.isCustom) {
@@ -294,6 +298,8 @@ export class Backfill implements AsyncDisposable {
     if (chunk.rows.length > 0) this.#capture.known.admit(format, null);
     const origin = originAt(lsn, "incremental");
     const events = chunk.rows.map((row) => this.#capture.events.read(format, row, origin));
+    const topic = this.#mark && events[0]?.topic && this.#capture.written?.topicOf(events[0]);
+    if (topic && topic !== this.#mark!.topic) this.#skipDeletes("its rows are routed to several topics");
     this.#chunk = null;
     this.#key = chunk.key;
     this.#rows += events.length;

@@ -175,7 +175,7 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
 
   it.each([
     ["interval", "1 month", 2_629_800_000_000, "rounded-intervals", { "interval.handling.mode": "numeric" }],
-    ["varbit", "0010", Uint8Array.of(2), "lossy-values", { "accept.lossy.values": true }],
+    ["varbit", "0010", Buffer.of(2), "lossy-values", { "accept.lossy.values": true }],
     ["int[]", "[0:0]={1}", [1], "lossy-values", { "accept.lossy.values": true }],
   ])("flags what the %s %s loses, unless that is accepted", async (type, text, value, kind, accepted) => {
     await using shop = await ChangeFixture.create(

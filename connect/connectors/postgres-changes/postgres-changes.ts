@@ -20,7 +20,7 @@ import { preparePublication, reviewPublication } from "./publication.ts";
 import { Repairs } from "./repairs.ts";
 import { Session, type SessionContext } from "./session.ts";
 import { createSlot, resumeSlot } from "./slot.ts";
-import { beginLateSnapshot, beginSnapshot, checkReadable, readSnapshot, sampleRows } from "./snapshot.ts";
+import { beginSnapshot, checkReadable, readSnapshot, sampleRows, waitForWriters } from "./snapshot.ts";
 import { type StreamDeps, streamChanges } from "./streaming.ts";
 import { setFlags } from "./table-flags.ts";
 
@@ -114,7 +114,10 @@ async function* readWithSlot(context: Context, deps: StreamDeps, stored: StoredS
   const position = resumed.position ?? (await createSlot(context, capture, needsSnapshot));
   if (needsSnapshot) {
     // An existing slot is kept: it has the deletes of rows that were emitted before.
-    if (resumed.position !== null) await beginLateSnapshot(capture, context);
+    if (resumed.position !== null) {
+      await waitForWriters(capture, context);
+      await beginSnapshot(capture.session);
+    }
     for await (const records of readSnapshot(capture, position, resumes ? previous : null, log)) {
       if (readOffset(records.at(-1)!.offset!).snapshot === "complete") snapshotTaken.add(signal);
       yield records;

@@ -218,6 +218,27 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     expect([(await shop.rows())[0], await shop.flags()]).toMatchObject([{ id: 1, n: 7 }, []]);
   });
 
+  it.each(["avro.Avro", "protobuf.Protobuf", "json.JsonSchema"])(
+    "is not needed when %s columns are widened",
+    async (format) => {
+      const converter = `io.confluent.connect.${format}Converter`;
+      const setup = `CREATE TABLE t (id int PRIMARY KEY, a int2, b numeric(5, 2), c varchar(3), e numeric(5, 2));
+      INSERT INTO t VALUES (1, 1, 1, 'a', 1)`;
+      await using shop = await capture({ "key.converter": converter, "value.converter": converter }, setup);
+      await shop.sql(`ALTER TABLE t ALTER id TYPE bigint, ALTER a TYPE bigint, ALTER b TYPE numeric(9, 2),
+      ALTER c TYPE text`);
+      await expect
+        .poll(async () => (await recordsOf(cluster, shop.topic)).length + (await shop.flags()).length)
+        .toBe(2);
+      expect(await worker.flags(shop.name)).toEqual([]);
+      await shop.sql(`ALTER TABLE t ALTER e TYPE numeric(9, 4)`);
+      await expect
+        .poll(async () => (await recordsOf(cluster, shop.topic)).length + (await shop.flags()).length)
+        .toBe(3);
+      expect(await worker.flags(shop.name)).toEqual([]);
+    },
+  );
+
   it("holds back only the table whose new schema the registry refuses", async () => {
     await using shop = await capture({ "value.converter": avro });
     await shop.sql("ALTER TABLE t ALTER n TYPE boolean USING n > 0");

@@ -8,7 +8,6 @@ import { type Origin, originAt } from "./change-events.ts";
 import { type Position, type SnapshotProgress, snapshotOffset, streamOffset } from "./offsets.ts";
 import type { Tuple } from "./pgoutput.ts";
 import { type Session, type Stalls, sqlStateOf } from "./session.ts";
-import { flagId } from "./table-flags.ts";
 import {
   fullName,
   NameList,
@@ -116,27 +115,18 @@ export async function checkReadable(capture: Capture, survey: Survey, targets: T
   for (const query of queriesOf(capture, survey, targets)) await select(capture, query, 0);
 }
 
-/** Takes the tables that the role cannot read out of those that wait for a snapshot, and flags them. */
-export async function skipUnreadable(capture: Capture, survey: Survey): Promise<void> {
-  const { known, flags } = capture;
-  if (known.pending.length === 0) return;
-  for (const query of queriesOf(capture, survey, await capture.targets(survey))) {
-    await select(capture, query, 0).catch((error: unknown) => {
-      if (!(error instanceof UnreadableTable)) throw error;
-      const name = fullName(query.target.table);
-      const problem = `Consumers lack the existing rows of ${name}, because ${fullMessage(error)}`;
-      flags.raise({ id: flagId("outdated-rows", name), problem, repair: flags.command("snapshot", name) });
-      known.skipSnapshot(query.target.members.map(({ table }) => table.oid));
-    });
-  }
-}
-
 /**
- * Begins a snapshot for a slot that exists already. It first waits for the tables' writers, because a
- * transaction that wrote to a table before it was published must be visible to the table's snapshot.
+ * Call it before a snapshot for a slot that exists already: a transaction that wrote to a table before it was
+ * published must be visible to the table's snapshot. Resolves with false after the timeout.
  */
-export async function beginLateSnapshot({ session, known }: Capture, { stalled }: Stalls): Promise<void> {
-  for (let writers: string[] | null = null; writers?.length !== 0; ) {
+export async function waitForWriters(
+  { session, known }: Capture,
+  { stalled }: Stalls,
+  timeoutMs = Number.POSITIVE_INFINITY,
+): Promise<boolean> {
+  const endMs = performance.now() + timeoutMs;
+  let writers: string[] | null = null;
+  while (writers?.length !== 0 && performance.now() < endMs) {
     if (writers !== null) {
       stalled("waiting for open transactions to end before the snapshot");
       await delay(100);
@@ -149,7 +139,7 @@ export async function beginLateSnapshot({ session, known }: Capture, { stalled }
     writers = locks.map(({ id }) => id);
   }
   stalled(null);
-  await beginSnapshot(session);
+  return writers?.length === 0;
 }
 
 /** `exported` names the snapshot of a new slot. */

@@ -7,6 +7,7 @@ import type { Origin } from "./change-events.ts";
 import { type ChangeOptions, heartbeatMs } from "./change-options.ts";
 import { DeferredKeys } from "./deferred-keys.ts";
 import { Deletes } from "./deletes.ts";
+import { readPending } from "./late-snapshot.ts";
 import { type Position, readOffset, StreamProgress } from "./offsets.ts";
 import type { Message, Relation, RowMessage } from "./pgoutput.ts";
 import { reviewPublication } from "./publication.ts";
@@ -15,7 +16,7 @@ import type { Repairs } from "./repairs.ts";
 import { ReplicationStream } from "./replication-stream.ts";
 import { Session } from "./session.ts";
 import { isAhead, readSlot } from "./slot.ts";
-import { beginLateSnapshot, mayHaveKeys, readSnapshot, skipUnreadable } from "./snapshot.ts";
+import { mayHaveKeys } from "./snapshot.ts";
 import type { TableFormat } from "./table-format.ts";
 import { fullName, type Survey } from "./table-selection.ts";
 
@@ -184,20 +185,6 @@ class ChangeReader {
   }
 }
 
-/** Compares the catalog with what has been emitted, and reads the rows that the stream does not have. */
-async function* reviewTables(
-  context: SourceContext<ChangeOptions>,
-  capture: Capture,
-  survey: Survey,
-  position: Position,
-): AsyncGenerator<readonly SourceRecord[]> {
-  reportFindings(capture, capture.known.review(survey, capture.selection, capture.ownership.isMaintained));
-  await skipUnreadable(capture, survey);
-  if (capture.known.pending.length === 0) return;
-  await beginLateSnapshot(capture, context);
-  yield* readSnapshot(capture, position, null, context.log);
-}
-
 export interface StreamDeps {
   readonly capture: Capture;
   readonly backfill: Backfill;
@@ -245,8 +232,13 @@ export async function* streamChanges(
     }
     yield* reader.finishTruncate();
     if (messages.length > 0 && !progress.isInTransaction) {
-      repairs.review(surveys[0]!);
-      yield* reviewTables(context, capture, surveys.shift()!, { lsn: progress.lsn, partial: null });
+      const survey = surveys.shift()!;
+      repairs.review(survey);
+      reportFindings(
+        capture,
+        capture.known.review(survey, capture.selection, capture.ownership.isMaintained),
+      );
+      yield* readPending(context, { capture, backfill }, survey, { lsn: progress.lsn, partial: null });
     } else if (performance.now() - reviewedMs >= heartbeatMs(context.options)) {
       const before = await capture.surveyIfUnlocked();
       const { survey, hasChanged } = before === null ? {} : await reviewPublication(capture, before);

@@ -214,17 +214,19 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       expect((await shop.run(onlyT)).warnings).toMatch(/public\.u has no replica identity/);
     });
 
-    it("captures a new table with the rows of a transaction that is open when it is published", async () => {
+    it("captures the other tables while a transaction loads a new one, and then all its rows", async () => {
       await using shop = await shopWith(table("t"));
       await using other = await shop.db.session();
       const { offset } = await shop.run(admin);
       await shop.db.sql(table("u", 1));
       await other.sql("BEGIN; INSERT INTO u VALUES (2)");
       await using reader = shop.start(admin, offset);
-      const reading = untilSeen(reader, "r u 2");
-      await expect.poll(() => reader.stalled).toMatch(/open transactions/);
+      const reading = untilSeen(reader, "c t 1");
+      await expect.poll(() => reader.stalled).toMatch(/transaction/);
+      await shop.db.sql("INSERT INTO t VALUES (1)");
+      expect(await reading).toEqual(["c t 1"]);
       await other.sql("COMMIT");
-      expect(await reading).toEqual(["r u 1", "r u 2"]);
+      expect(await untilSeen(reader, "r u 2")).toEqual(["r u 1", "r u 2"]);
     });
   });
 
