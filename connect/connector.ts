@@ -186,6 +186,8 @@ export interface SinkContext<Options = unknown> extends ConnectorContext<Options
    * one. Rejects unless `errors.tolerance` is `all`.
    */
   readonly reject: (record: SinkRecord, reason: string) => Promise<void>;
+  /** True with `errors.tolerance=all`. */
+  readonly skipsBadRecords?: boolean;
   /** The name of the connector. */
   readonly connector: string;
   readonly task: number;

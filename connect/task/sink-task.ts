@@ -196,6 +196,7 @@ export class SinkTask implements RunningTask {
       task,
       stalled: (reason) => this.#stalls.set("connector", reason),
       reject: (record, reason) => this.#reject(record, reason),
+      skipsBadRecords: this.#task.settings.toleratesErrors,
       noteOf: (topic, partition) => this.#input.find({ topic, partition })?.note ?? "",
       commit: () => this.#commit(this.#input.partitions),
       feeds: this.#task.loadFeeds,

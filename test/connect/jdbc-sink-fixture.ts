@@ -77,6 +77,7 @@ export class SinkFixture {
         jdbcSink.options,
         configTexts({ ...this.db.configFor("writer"), "constraint.wait.ms": 0, ...options }),
       ),
+      skipsBadRecords: options["errors.tolerance"] === "all",
       connector: "sink",
       flags,
       originalValue: ({ value }: SinkRecord) => value,

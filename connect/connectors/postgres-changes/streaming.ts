@@ -213,7 +213,7 @@ export async function* streamChanges(
     throw retriable("the slot has moved since it was checked");
   context.onStored((offset) => stream.confirm(readOffset(offset).position?.lsn ?? 0n));
   context.onRefused?.(repairs.refuseRecord);
-  capture.events.onUnconvertible = repairs.refuse;
+  if (context.onRefused !== undefined) capture.events.onUnconvertible = repairs.refuse;
   const progress = new StreamProgress(position, slot.walEnd);
   const reader = new ChangeReader(capture, progress, backfill, repairs);
   // A survey waits for the stream to catch up, so that the changes before a DDL statement come first.

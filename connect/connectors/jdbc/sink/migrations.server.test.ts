@@ -98,6 +98,20 @@ function onServers(sink: SinkFixture): void {
     expect([await sink.rows(), Object.keys(open.rejected)]).toEqual([[`${large}|null|null`], ["0"]]);
   });
 
+  it("neither widens nor holds back with errors.tolerance=all", async () => {
+    await sink.db.sql(narrow);
+    const records = [
+      event("c", { id: 1 }, { name: "long" }),
+      event("c", { id: 2 }, { name: null }),
+      event("c", null, { name: "a" }),
+    ];
+    const { flags, rejected } = await sink.write(
+      { ...copying, "auto.evolve": true, "errors.tolerance": "all" },
+      records,
+    );
+    expect([flags(), Object.keys(rejected)]).toEqual([[], ["0", "1", "2"]]);
+  });
+
   it("names the privileges that it lacks", async () => {
     await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY)");
     await using open = await sink.open({ ...copying, ...sink.db.configFor("reader") });

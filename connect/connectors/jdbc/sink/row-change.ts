@@ -158,7 +158,9 @@ function keyOf(record: SinkRecord, row: Map<string, Data>, settings: SinkSetting
 }
 
 const keyError = (record: SinkRecord, message: string): Error =>
-  isCaptured(record) ? new TableProblem("unwritable", message, { record }) : new DataError(message);
+  isCaptured(record)
+    ? new TableProblem("unwritable", message, { record, maySkip: true })
+    : new DataError(message);
 
 function recordKeyOf(record: SinkRecord, keyFields: readonly string[]): Map<string, Data> {
   const { key, keySchema } = record;

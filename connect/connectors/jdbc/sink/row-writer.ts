@@ -220,7 +220,8 @@ export class RowWriter {
     } = row;
     if (operation === "truncate")
       return new TableProblem("unwritable", `${message}. ${withoutKey}`, { record });
-    if (!isCaptured(record) || operation === "delete") return new DataError(message);
+    if (!isCaptured(record) || operation === "delete" || this.#context.skipsBadRecords)
+      return new DataError(message);
     if (key === "unique" && keys.length > 0 && !hasUniqueIndex(row)) {
       const names = keys.map(({ name }) => quoted(name)).join(", ");
       return new TableProblem("unwritable", `${message}. Change its primary key to ${names}`, { record });

@@ -295,7 +295,9 @@ export class JdbcSinkWriter implements SinkWriter {
         else if (change.flag !== undefined) this.#context.flags.raise(change.flag);
         else if (change.warning !== undefined) this.#context.warn(change.warning);
       } catch (error) {
-        if (!(error instanceof DataError)) throw error;
+        const isSkipped =
+          error instanceof TableProblem && error.details.maySkip && this.#context.skipsBadRecords;
+        if (!(error instanceof DataError || isSkipped)) throw error;
         await this.#reject(record, error.message);
       }
     }
@@ -331,6 +333,8 @@ export class JdbcSinkWriter implements SinkWriter {
         if (!(error instanceof DataError)) throw error;
         if (
           error instanceof Misfit &&
+          // With dead letters, a narrow column may be a deliberate filter.
+          !this.#context.skipsBadRecords &&
           (await widenColumn(database, error, change.record, this.#settings.evolves))
         ) {
           this.#tables.delete(table);
