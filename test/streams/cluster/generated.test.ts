@@ -10,7 +10,7 @@ const covering = [102, 104, 105, 109, 110, 112, 118, 128, 134, 137, 152];
  * A pause must not count as the silence of a lagging partition, nor a join follow only one of its sides, nor
  * a lookup miss an update of a derived table.
  */
-const regressions = [602_346_854, 1_863_878_013, 1_039];
+const regressions = [602_346_854, 1_863_878_013, 1_224];
 const seeds = [
   ...covering,
   ...regressions,

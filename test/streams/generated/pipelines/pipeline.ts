@@ -61,7 +61,7 @@ export interface Pipeline {
   readonly unitMs: number;
   /** With null, closers follow the input. */
   readonly closeIdleAfterMs: number | null;
-  /** On a cluster, each record is sent shortly after the one before it was acknowledged, whatever its topic. */
+  /** On a cluster, each record is sent shortly after the previous one is acknowledged, in any topic. */
   readonly isLive?: boolean;
 }
 
