@@ -1,15 +1,16 @@
-// Converts a value to another version of its schema, by the rules of Kafka's SchemaProjector.
+// Converts a value to another version of its schema, as Kafka's SchemaProjector does, but without loss.
 import { getField, isObject, type Schema } from "../../data/schema.ts";
 import { DataError } from "../../errors.ts";
 
 const widening = ["int8", "int16", "int32", "int64", "float32", "float64"];
 
-/** Drops the fields that `to` lacks, and fills its others with their defaults. Throws DataError. */
+/** Fills the fields that only `to` has with their defaults. Throws DataError if a value would be lost. */
 export function projected(value: unknown, from: Schema, to: Schema): unknown {
   const rank = widening.indexOf(from.type);
   const fits =
     from.name === to.name && (from.type === to.type || (rank >= 0 && rank < widening.indexOf(to.type)));
-  const rounds = to.type === "float32" && from.type !== to.type && Math.fround(Number(value)) !== value;
+  const round = to.type === "float32" ? Math.fround : Number;
+  const rounds = to.type.startsWith("float") && from.type !== to.type && round(Number(value)) !== value;
   if (!fits || (value === null ? !to.optional : rounds))
     throw new DataError("the schemas are not compatible");
   if (Array.isArray(value)) return value.map((item) => projected(item, from.items!, to.items!));
@@ -18,6 +19,9 @@ export function projected(value: unknown, from: Schema, to: Schema): unknown {
   if (value instanceof Map) return new Map([...value].map(entryOf));
   if (!isObject(value)) return value;
   if (to.type === "map") return Object.fromEntries(Object.entries(value).map(entryOf));
+  const isLost = (name: string): boolean =>
+    (getField(value, name) ?? null) !== null && !to.fields!.some(({ field }) => field === name);
+  if (from.fields!.some(({ field }) => isLost(field))) throw new DataError("the other schema lacks a field");
   const fields = to.fields!.map(({ field, schema }) => {
     const source = from.fields!.find((other) => other.field === field)?.schema;
     return [

@@ -395,7 +395,13 @@ describe.each(["ParquetFormat", "AvroFormat"])("alternating schemas in %s", (for
       ],
     ],
     [{ "schema.compatibility": "BACKWARD" }, [[row(0)], [row(1, "set"), row(2, "none"), row(3, "set")]]],
-    [{ "schema.compatibility": "FORWARD" }, [[row(0), row(1), row(2), row(3)]]],
+    [
+      { "schema.compatibility": "FORWARD" },
+      [
+        [row(0), row(2)],
+        [row(1, "set"), row(3, "set")],
+      ],
+    ],
   ])("share files with %j, also after a crash and after a reset", async (more, expected) => {
     const world = new World();
     world.start({ ...config, ...more }, true);
@@ -418,6 +424,13 @@ describe.each(["ParquetFormat", "AvroFormat"])("alternating schemas in %s", (for
     world.start(config);
     await world.write(records);
     expect(world.files.size).toBe(4);
+  });
+
+  it("are projected to an older version only if that loses no value", async () => {
+    const world = new World();
+    world.start({ ...config, "flush.size": 2, "schema.compatibility": "FORWARD" });
+    await world.write([records[0]!, { ...records[1]!, value: row(1) }]);
+    expect(await Promise.all([...world.files.values()].map(rowsIn))).toEqual([[row(0), row(1)]]);
   });
 
   it("keep a file of their own if they cannot be projected", async () => {
