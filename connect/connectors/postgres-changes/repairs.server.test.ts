@@ -222,8 +222,8 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     "is not needed when %s columns are widened",
     async (format) => {
       const converter = `io.confluent.connect.${format}Converter`;
-      const setup = `CREATE TABLE t (id int PRIMARY KEY, a int2, b numeric(5, 2), c varchar(3), e numeric(5, 2));
-      INSERT INTO t VALUES (1, 1, 1, 'a', 1)`;
+      const setup = `CREATE TABLE t (id int PRIMARY KEY, a int2, b numeric(5, 2), c varchar(3),
+      e numeric(5, 2)); INSERT INTO t VALUES (1, 1, 1, 'a', 1)`;
       await using shop = await capture({ "key.converter": converter, "value.converter": converter }, setup);
       await shop.sql(`ALTER TABLE t ALTER id TYPE bigint, ALTER a TYPE bigint, ALTER b TYPE numeric(9, 2),
       ALTER c TYPE text`);
