@@ -127,6 +127,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "connect pause": ["ottla connect pause orders"],
   "connect resume": ["ottla connect resume orders"],
   "connect snapshot": ["ottla connect snapshot shop public.orders"],
+  "connect set": ["ottla connect set shop interval.handling.mode=string"],
+  "connect dismiss": ["ottla connect dismiss shop stale-rows:public.events"],
   "connect stop": ["ottla connect stop orders"],
   "connect delete": ["ottla connect delete orders"],
   "connect plan": ["ottla connect plan connectors/ --check"],

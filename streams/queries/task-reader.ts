@@ -4,6 +4,7 @@ import type { TableView } from "../operators/table-view.ts";
 import { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { TableStore } from "../state/table-store.ts";
+import { OverwrittenEntries } from "../task/overwritten-entries.ts";
 import type { TaskContext } from "../topology/operator.ts";
 import { comparePositions, Position } from "./key-order.ts";
 import type { QueryTarget, TargetStore } from "./query-target.ts";
@@ -41,7 +42,9 @@ export class TaskReader {
     this.#task = task;
     const context = {
       partition: task.partition,
-      shared: <T>(owner: object, make: () => T) => task.shared(owner, make),
+      // A query reads the latest values, never those that are kept for older records.
+      shared: <T>(owner: object, make: () => T) =>
+        owner === OverwrittenEntries ? make() : task.shared(owner, make),
       time: (name: string) => task.time(name),
       warn: (text: string) => task.warn?.(text),
       tableStore: (spec: StoreSpec) => peeking(task.tableStore(spec)),
