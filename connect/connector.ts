@@ -163,9 +163,14 @@ export interface SourceDefinition<T extends OptionTable, Offset> {
   /**
    * For `ottla connect snapshot`, in a source with one partition: returns the offset from which `read` emits
    * the table again, as well as what follows `offset`. Offsets have a field `backfill` until it has done so.
+   * With `deletesStale`, it also deletes the rows that consumers have and the table lacks.
    */
   readonly backfill?: (
-    context: CallContext<T> & { readonly offset: Offset; readonly table: string; readonly flags: Flags },
+    context: CallContext<T> & {
+      readonly offset: Offset;
+      readonly table: string;
+      readonly deletesStale?: boolean;
+    },
   ) => Promise<Offset>;
   /** Lets a sink notice that it is about to write into the table that it is fed from. */
   readonly feed?: (options: OptionsOf<T>, partition: SourcePartition) => Feed | null;

@@ -29,14 +29,14 @@ export interface Flags {
   readonly ids: ReadonlySet<string>;
   /** Resolves when all flags are stored. Only a sink that stores its own offsets needs to wait for that. */
   stored(): Promise<void>;
-  /** Spells `ottla connect VERB CONNECTOR ...WORDS` for a shell. */
+  /** Spells `ottla connect VERB CONNECTOR ...WORDS` for a shell. The verb can be followed by its flags. */
   command(verb: string, ...words: readonly string[]): string;
 }
 
 export function connectCommand(connector: string, verb: string, words: readonly string[]): string {
   const operands = [connector, ...words];
   const separator = operands.some((word) => word.startsWith("-")) ? ["--"] : [];
-  return typedCommand(["ottla", "connect", verb, ...separator, ...operands]);
+  return typedCommand(["ottla", "connect", ...verb.split(" "), ...separator, ...operands]);
 }
 
 export function repairOf(flags: Pick<Flags, "command">, { id, repair, set }: Flag): string {

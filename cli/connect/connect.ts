@@ -84,6 +84,7 @@ export function addConnectCommands(program: Command): void {
     .argument("<name>", "a postgres-changes connector")
     .argument("<table>", "a captured table, as schema.table")
     .description("backfill one table while change capture continues")
+    .option("--delete-stale", "also delete the rows downstream that the table no longer has")
     .option("--no-wait", "return as soon as the backfill is scheduled")
     .action(snapshot);
   withUrl(connect.command("set"))

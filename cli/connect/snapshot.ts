@@ -20,14 +20,14 @@ interface Offsets {
 export async function snapshot(
   name: string,
   table: string,
-  options: UrlOptions & { wait: boolean },
+  options: UrlOptions & { wait: boolean; deleteStale?: boolean },
 ): Promise<void> {
   const worker = await workerOf(options);
   const path = connectorPath(name);
   const status = () => requestWorker<ConnectorStatus>(worker, "GET", `${path}/status`);
   const before = await status();
   const { state } = before.connector;
-  await requestWorker(worker, "POST", `/ottla${path}/snapshot`, { table });
+  await requestWorker(worker, "POST", `/ottla${path}/snapshot`, { table, delete_stale: options.deleteStale });
   const report = (isFinished: boolean, text: string): void =>
     options.json
       ? printJson({ table, finished: isFinished })

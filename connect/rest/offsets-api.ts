@@ -10,7 +10,6 @@ import { redactorOf, resolveConnector } from "../config/resolve-connector.ts";
 import { redactTree } from "../config/secrets.ts";
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { isObject } from "../data/schema.ts";
-import { unstoredFlags } from "../flags.ts";
 import {
   mergeOffsets,
   type OwnOffsetsTopic,
@@ -208,6 +207,7 @@ export class OffsetsApi {
     const { name } = entry;
     const table = isObject(body) ? body.table : undefined;
     if (typeof table !== "string") throw new ApiError(400, 'the body should be {"table": "SCHEMA.TABLE"}');
+    const deletesStale = isObject(body) && body.delete_stale === true;
     const settings = this.#settings(entry);
     const source = settings?.type.connector.kind === "source" ? settings.type.connector.definition : null;
     if (source?.backfill === undefined) {
@@ -219,9 +219,7 @@ export class OffsetsApi {
       const [partition = {}] = (await source.partitions?.(call)) ?? [];
       const stored = await this.#sourceOffsets(name, settings);
       const own = stored.find((each) => canonicalText(each.partition) === canonicalText(partition));
-      const flags = unstoredFlags();
-      for (const flag of await state.flagsOf(name)) flags.raise(flag);
-      const offset = await source.backfill!({ ...call, table, flags, offset: own?.offset ?? {} });
+      const offset = await source.backfill!({ ...call, table, deletesStale, offset: own?.offset ?? {} });
       return { partition, offset };
     };
     // A request that cannot work leaves the connector alone.
@@ -256,6 +254,7 @@ export class OffsetsApi {
         table.of(entry.name).map(({ partition }) => ({ partition, offset: null })),
       );
     }
+    await this.#deps.herder.state.changeFlags(entry.name, () => null);
     return await this.#confirm(entry, "reset");
   };
 }

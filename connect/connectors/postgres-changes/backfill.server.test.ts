@@ -20,7 +20,7 @@ const chunksOf = (size: number): Options => ({ "snapshot.mode": "no_data", "snap
 function request(shop: ChangeFixture, table: string, offset: SourceOffset, more: Options = {}) {
   const options = requireOptions(postgresChanges.options, configTexts({ ...shop.options, ...more }));
   const { signal } = new AbortController();
-  return postgresChanges.definition.backfill!({ options, signal, table, offset, flags: shop.flags });
+  return postgresChanges.definition.backfill!({ options, signal, table, offset });
 }
 
 const started = async (shop: ChangeFixture, options: Options): Promise<SourceOffset> =>

@@ -27,7 +27,7 @@ import {
   UnreadableTable,
 } from "./snapshot.ts";
 import type { Mark } from "./stale-keys.ts";
-import { flagId } from "./table-flags.ts";
+import { backfillFlag, flagId } from "./table-flags.ts";
 import { fullName, sqlName } from "./table-selection.ts";
 
 interface Chunk {
@@ -50,6 +50,7 @@ export async function requestBackfill(
   capture: Capture,
   name: string,
   offset: SourceOffset,
+  withDeletes: boolean,
 ): Promise<SourceOffset> {
   const mode = capture.options["snapshot.mode"];
   if (mode === "initial_only") throw new ConfigError("snapshot.mode=initial_only captures no changes");
@@ -84,7 +85,7 @@ export async function requestBackfill(
     throw new ConfigError(`${name} cannot be read in chunks of its key: ${fullMessage(error)}`);
   });
   const backfill = new Backfill(capture, { offset, log: () => {}, stalled: () => {} });
-  backfill.add(table.oid, capture.flags.ids.has(flagId("stale-rows", fullName(table))));
+  backfill.add(table.oid, withDeletes);
   const { backfill_cancelled: _cancelled, ...fields } = backfill.fields;
   return {
     ...Object.fromEntries(Object.entries(offset).filter(([key]) => !key.startsWith("backfill"))),
@@ -161,15 +162,17 @@ export class Backfill implements AsyncDisposable {
       const isOfTable = /^(42|0A)/.test(sqlStateOf(error)) || error instanceof UnreadableTable;
       if (!isOfTable) throw error;
       await this.#capture.session.query("ROLLBACK");
-      const { flags } = this.#capture;
-      flags.raise({
-        id: flagId(this.#deleting.has(this.#queue[0]!) ? "stale-rows" : "outdated-rows", this.#name),
-        problem: `The backfill of ${this.#name} was cancelled: ${fullMessage(error)}`,
-        repair: flags.command("snapshot", this.#name),
-      });
-      this.#cancel();
+      this.#abandon(fullMessage(error));
       return [];
     }
+  }
+
+  /** Flags the table, so that the backfill is not forgotten. */
+  #abandon(reason: string): void {
+    const { flags } = this.#capture;
+    const problem = `The backfill of ${this.#name} was cancelled: ${reason}`;
+    flags.raise(backfillFlag(flags, this.#name, this.#deleting.has(this.#queue[0]!), problem));
+    this.#cancel();
   }
 
   #cancel(): void {
@@ -184,17 +187,16 @@ export class Backfill implements AsyncDisposable {
   }
 
   async #deleteSome(): Promise<SourceRecord[]> {
-    const { format, table } = this.#query!.target;
-    this.#deletes ??= new Deletes(this.#capture, format, this.#mark!);
     // A row whose event was left out would look stale.
-    const isSafe = !this.#capture.flags.ids.has(flagId("refused-rows", fullName(table)));
-    const records = isSafe ? await this.#deletes.next() : null;
+    if (this.#capture.flags.ids.has(flagId("refused-rows", this.#name))) {
+      this.#abandon("stale rows cannot be told from those whose events were refused.");
+      return [];
+    }
+    this.#deletes ??= new Deletes(this.#capture, this.#query!.target.format, this.#mark!);
+    const records = await this.#deletes.next();
     if (records !== null) return records;
-    const { hasSeveralForms } = this.#deletes;
-    if (isSafe) this.#deletes.settleFlags();
+    this.#deletes.settleFlags();
     this.#nextTable();
-    // The delete of an old key may have removed the same row under its new one.
-    if (hasSeveralForms) this.add(table.oid, false);
     return [];
   }
 

@@ -105,7 +105,7 @@ export class Capture {
   async survey(): Promise<Survey> {
     const lastOid = await readLastOid(this.session);
     const tables = await readTables(this.session);
-    const publication = await readPublication(this.session, this.ownership, this.known.readsInserts);
+    const publication = await readPublication(this.session, this.ownership, this.known.readableInserts);
     for (const [oid, table] of tables) this.#tables.set(oid, table);
     this.protectedColumns.noteTables([...tables.keys()]);
     const viaRoot = this.options["publish.via.partition.root"];
@@ -179,9 +179,11 @@ export class Capture {
   }
 
   /** The topic that the table's deletes reach after the transforms, or null if there is none. */
-  topicOfDeletes(format: TableFormat): string | null {
-    const topics = this.events.remove(format, null, originAt(null)).map((it) => this.written?.topicOf(it));
-    return topics.find((topic) => topic) ?? null;
+  topicOfDeletes(format: TableFormat, topic = format.topic): string | null {
+    const topics = this.events
+      .remove(format, null, originAt(null))
+      .map((it) => this.written?.topicOf({ ...it, topic }));
+    return topics.find((each) => each) ?? null;
   }
 
   async #formatContext(relations: readonly Pick<Relation, "columns">[]): Promise<FormatContext> {
@@ -327,9 +329,11 @@ export class Capture {
   }
 
   /** Whether truncating these tables empties the whole of the partitioned table. */
-  coversTarget(format: TableFormat, oids: readonly number[]): boolean {
-    return this.#captured
-      .filter(({ target }) => fullName(target) === fullName(format.target))
+  async coversTarget({ target }: TableFormat, oids: readonly number[]): Promise<boolean> {
+    if (oids.includes(target.oid)) return true;
+    // A partition may have been added or dropped since the last survey.
+    return [...this.#captured, ...(await this.survey()).captured]
+      .filter((member) => fullName(member.target) === fullName(target))
       .every(({ publishedAs }) => publishedAs === null || oids.includes(publishedAs.oid));
   }
 }

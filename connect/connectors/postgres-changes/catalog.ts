@@ -67,10 +67,13 @@ export async function readVersions(
          THEN pg_relation_size(c.oid) = 0 END AS "isEmpty",
        relpages = 0 OR pg_stat_get_live_tuples(c.oid) <
          pg_stat_get_tuples_inserted(c.oid) - pg_stat_get_tuples_deleted(c.oid) AS "mayBeTruncated",
+       (SELECT xmin::text FROM pg_inherits WHERE inhrelid = c.oid AND relispartition) AS attachment,
        (SELECT COALESCE(json_agg(attname), '[]') ${live} AND atthasmissing) AS filled,
        (SELECT COALESCE(json_agg(json_build_object(
           'number', attnum, 'name', attname, 'type', concat(atttypid, '/', atttypmod),
-          'version', a.xmin::text, 'isGenerated', attgenerated <> '',
+          'version', COALESCE((SELECT oid::text FROM pg_attrdef WHERE (adrelid, adnum) = (c.oid, attnum)),
+                              a.xmin::text),
+          'isGenerated', attgenerated <> '',
           'labels', (SELECT json_agg(enumlabel ORDER BY e.oid) FROM pg_enum e, pg_type t
                      WHERE t.oid = atttypid AND enumtypid IN (t.oid, t.typelem, t.typbasetype))
         )), '[]') ${live} AND c.oid = ANY ($2::oid[])) AS columns
@@ -87,11 +90,11 @@ export interface PublicationNames {
   readonly slot: string;
 }
 
-/** Merges the two publications. `readsInserts` is true if the slot is known to be able to read the second. */
+/** Merges the two publications. `readableOid` is that of a second one which the slot is known to read. */
 export async function readPublication(
   session: Session,
   { publication: name, insertsPublication, slot }: PublicationNames,
-  readsInserts: boolean,
+  readableOid: number,
 ): Promise<Publication | null> {
   // Through JSON, because older servers lack some of the columns.
   const [main] = await session.query<Omit<Publication, "tables" | "listed">>(
@@ -99,12 +102,13 @@ export async function readPublication(
        to_jsonb(p) ->> 'pubgencols' IS NOT DISTINCT FROM 's' AS "sendsGenerated",
        json_build_object('insert', pubinsert, 'update', pubupdate, 'delete', pubdelete,
          'truncate', pubtruncate) AS operations,
-       COALESCE((SELECT CASE WHEN NOT $4 AND EXISTS (
+       COALESCE((SELECT CASE WHEN i.oid <> $4 AND EXISTS (
            SELECT FROM pg_replication_slots WHERE slot_name = $3 AND age(catalog_xmin) >= age(i.xmin))
          THEN 'newer than the slot' ELSE 'readable' END
-         FROM pg_publication i WHERE pubname = $2), 'missing') AS inserts
+         FROM pg_publication i WHERE pubname = $2), 'missing') AS inserts,
+       (SELECT oid FROM pg_publication WHERE pubname = $2) AS "insertsOid"
      FROM pg_publication p WHERE pubname = $1`,
-    [name, insertsPublication, slot, readsInserts],
+    [name, insertsPublication, slot, readableOid],
   );
   if (main === undefined) return null;
   const rows = await session.query<{ oid: number; name: string }>(

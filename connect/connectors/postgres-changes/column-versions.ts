@@ -13,9 +13,8 @@ export type Fingerprints = Readonly<Record<number, string>>;
 const short = (value: unknown): string =>
   createHash("sha256").update(JSON.stringify(value)).digest("base64url").slice(0, 4);
 
-function fingerprint({ name, type, version, isFilled, labels }: ColumnVersion): string {
-  // VACUUM FULL writes the default into the rows, and so gives a filled column a new version.
-  const parts = [short(name), short(type), isFilled ? "" : short(version)];
+function fingerprint({ name, type, version, labels }: ColumnVersion): string {
+  const parts = [name, type, version].map(short);
   return [...parts, ...(labels === null ? [] : [labels.length, short(labels)])].join(" ");
 }
 
@@ -37,7 +36,7 @@ export function changeOf(column: ColumnVersion, before: Fingerprints, isRewritte
   const [name, type, version, labelCount, labels] = old;
   if (name !== short(column.name)) return "was renamed";
   const isSameType = type === short(column.type);
-  if (isRewritten && !(isSameType && ["", short(column.version)].includes(version!))) return "was converted";
+  if (isRewritten && !(isSameType && version === short(column.version))) return "was converted";
   const firstLabels = column.labels?.slice(0, Number(labelCount));
   return isSameType && labels && labels !== short(firstLabels) ? "has an enum label that was renamed" : null;
 }

@@ -3,8 +3,8 @@ import type { SourceRecord } from "../../connector.ts";
 import type { Capture } from "./capture.ts";
 import { type Origin, originAt } from "./change-events.ts";
 import { type Mark, StaleKeys, startOf } from "./stale-keys.ts";
-import { flagId } from "./table-flags.ts";
-import type { TableFormat } from "./table-format.ts";
+import { backfillFlag, flagId } from "./table-flags.ts";
+import { type TableFormat, topicNameOf } from "./table-format.ts";
 import { fullName } from "./table-selection.ts";
 
 const lostKeys = "retention has removed its oldest records; a compacted topic would keep their keys";
@@ -32,9 +32,12 @@ export class Deletes implements AsyncDisposable {
     const topic = capture.topicOfDeletes(format);
     const found = topic === null ? null : await capture.written!.describe(topic);
     if (topic === null || found === null) return "its deletes reach no topic";
-    const others = [...capture.formats].flatMap(([other, each]) =>
-      other !== name && capture.topicOfDeletes(each) === topic ? other : [],
-    );
+    // A table that has been dropped may have left its last rows there.
+    const others = [...new Set([...capture.formats.keys(), ...capture.known.names])].filter((other) => {
+      const own = capture.formats.get(other);
+      const origin = own?.topic ?? topicNameOf(capture.options, other.split(/\.(.*)/s, 2));
+      return other !== name && capture.topicOfDeletes(own ?? format, origin) === topic;
+    });
     const sharer = others[0] ?? (found.otherWriters[0] && `the connector ${found.otherWriters[0]}`);
     return sharer ? `it shares the topic ${topic} with ${sharer}` : { topic, offsets: found.ends };
   }
@@ -50,13 +53,19 @@ export class Deletes implements AsyncDisposable {
     flags.clear(flagId("stale-rows", name));
   }
 
-  get hasSeveralForms(): boolean {
-    return this.#keys.hasSeveralForms;
-  }
-
   /** Returns the next records, which may be none, or null at the end. */
   async next(): Promise<SourceRecord[] | null> {
     const { done, value: keys } = await this.#keys.pages.next();
+    const { form } = this.#keys;
+    if (!done && form !== null && keys.some((key) => key.form !== form)) {
+      // Those deletes and the rows under their new keys are in different partitions, so they have no order.
+      const { flags } = this.#capture;
+      const name = fullName(this.#format.target);
+      const problem =
+        `Rows of ${name} were deleted under their former keys, which a consumer may take for the current ` +
+        "ones. Run the repair once your consumers have caught up.";
+      flags.raise(backfillFlag(flags, name, false, problem));
+    }
     const origin = this.#origin ?? originAt(null, "incremental");
     return done ? null : keys.flatMap((key) => this.#capture.events.remove(this.#format, key, origin));
   }

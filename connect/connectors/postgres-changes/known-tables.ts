@@ -36,6 +36,8 @@ interface Entry {
   columns?: Fingerprints;
   /** The file of each member, unless it is still the first one, which is named after the OID. */
   files?: Readonly<Record<number, number>> | undefined;
+  /** For the partitions that were attached, rather than created in place: which attachment that was. */
+  attached?: Readonly<Record<number, string | null | undefined>>;
   /** The partitions that have never held a row. */
   empty?: readonly number[] | undefined;
   /** Set from a truncate in the stream until a review has seen the new files. */
@@ -75,8 +77,8 @@ interface State {
   pending: readonly number[];
   /** By member without a key, the PostgreSQL snapshot that it was read in. All are older than `lsn`. */
   seen?: { readonly lsn: string; readonly by: Readonly<Record<number, string>> } | undefined;
-  /** Set once the slot can read the publication of inserts. */
-  readsInserts?: true;
+  /** The OID of the publication of inserts, once the slot can read it. */
+  readableInserts?: number;
 }
 
 /** Counts that every table exceeds. Statistics lag, so they cannot prove that a table has had no changes. */
@@ -146,12 +148,17 @@ export class KnownTables {
     return !["no_data", "never"].includes(this.#options["snapshot.mode"]) && this.#snapshotted.allows(name);
   }
 
-  get readsInserts(): boolean {
-    return this.#state.readsInserts === true;
+  /** Those of the tables that have records, dropped ones included. */
+  get names(): string[] {
+    return Object.keys(this.#state.tables).filter((name) => this.shapeOf(name) !== undefined);
   }
 
-  noteInsertsReadable(): void {
-    this.#set({ readsInserts: true });
+  get readableInserts(): number {
+    return this.#state.readableInserts ?? 0;
+  }
+
+  noteInsertsReadable(oid: number): void {
+    this.#set({ readableInserts: oid });
   }
 
   sweptOf(name: string): Mark | undefined {
@@ -307,18 +314,15 @@ export class KnownTables {
       const hasLeft = isMember(table.oid) && (publishedAs === null || before?.hasKey);
       const inserts = publishedAs === null ? table.inserts : Number.MAX_SAFE_INTEGER;
       const [since, insertsSince] = before?.unsent?.[table.oid] ?? (hasLeft ? unknownCounts : []);
-      // The server's counts start again after a crash.
-      return [
-        [
-          table.oid,
-          [Math.min(since ?? Infinity, table.changes), Math.min(insertsSince ?? Infinity, inserts)],
-        ],
-      ];
+      // The server's counts start again after a crash, so a count that has grown is not trusted again.
+      const baseline = (count: number, old = count): number => (count > old ? -1 : count);
+      return [[table.oid, [baseline(table.changes, since), baseline(inserts, insertsSince)]]];
     });
     const oids = members.map(({ table }) => table.oid);
     const files = oids
       .map((oid) => [oid, versions.get(oid)?.file ?? oid])
       .filter(([oid, file]) => oid !== file);
+    const attached = members.filter(({ table }) => table !== target && !table.isBornPartition);
     const empty = oids.filter((oid) =>
       isMember(oid) && before?.columns !== undefined
         ? before.empty?.includes(oid) && versions.get(oid)?.isEmpty !== false
@@ -333,6 +337,9 @@ export class KnownTables {
       // A dropped column stays, because consumers keep its values under its name.
       columns: { ...before?.columns, ...fingerprintsOf(versions.get(target.oid)?.columns ?? []) },
       files: files.length > 0 ? Object.fromEntries(files) : undefined,
+      attached: Object.fromEntries(
+        attached.map(({ table }) => [table.oid, versions.get(table.oid)?.attachment]),
+      ),
       empty: empty.length > 0 ? empty : undefined,
     };
   }
@@ -417,7 +424,15 @@ export class KnownTables {
       // Before a first key, rows have been emitted without a key, or with one that was not unique yet.
       const hasNewKey =
         this.#isRekeyed(entry, members[0]!.target) || (next.hasKey && entry.hasKey === false && entry.shape);
-      this.#noteLeft(name, entry, next.members);
+      const returned = entry.members.filter(
+        (oid) => entry.attached !== undefined && entry.attached[oid] !== next.attached![oid],
+      );
+      this.noteMissed(returned);
+      this.#noteLeft(
+        name,
+        entry,
+        next.members.filter((oid) => !returned.includes(oid)),
+      );
       const incomplete = members.filter((member) => {
         const { table, publishedAs } = member;
         const counts = next.unsent![table.oid];

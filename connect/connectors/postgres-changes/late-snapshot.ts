@@ -15,7 +15,7 @@ import {
   UnreadableTable,
   waitForWriters,
 } from "./snapshot.ts";
-import { flagId } from "./table-flags.ts";
+import { backfillFlag } from "./table-flags.ts";
 import { fullName, type Survey } from "./table-selection.ts";
 
 const rowsMax = 100_000;
@@ -46,7 +46,7 @@ export async function* readPending(
       if (!(error instanceof UnreadableTable)) throw error;
       const name = fullName(target.table);
       const problem = `Consumers lack the existing rows of ${name}, because ${fullMessage(error)}`;
-      flags.raise({ id: flagId("outdated-rows", name), problem, repair: flags.command("snapshot", name) });
+      flags.raise(backfillFlag(flags, name, false, problem));
       known.skipSnapshot(pending);
     });
   }

@@ -170,10 +170,10 @@ export const postgresChanges: Source = source({
       if (!context.signal.aborted) throw error;
     }
   },
-  async backfill({ table, offset, ...rest }) {
+  async backfill({ table, offset, deletesStale = false, ...rest }) {
     const context = { ...rest, offset, warn: () => {} };
     await using session = await Session.open(context, "sql");
-    return await requestBackfill(await Capture.open(session, context), table, offset);
+    return await requestBackfill(await Capture.open(session, context), table, offset, deletesStale);
   },
   async *sample(context) {
     await using session = await Session.open(context, "sql");

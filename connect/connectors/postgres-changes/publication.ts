@@ -119,7 +119,8 @@ export async function preparePublication(capture: Capture, before: Survey, isNew
   const update = await updateTables(capture, created);
   const survey = withoutPostponed(capture, created, update);
   if (isNew) requireIncluded(capture, survey);
-  if (survey.publication?.inserts === "readable") capture.known.noteInsertsReadable();
+  if (survey.publication?.inserts === "readable")
+    capture.known.noteInsertsReadable(survey.publication.insertsOid!);
   await claimPublication(capture.session, capture.ownership);
   warnAboutGaps(capture, update.survey, update.busy);
   reportUnpublished(capture, survey);

@@ -143,16 +143,37 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     await shop.sql("ALTER TABLE t ALTER id TYPE text");
     await expect.poll(shop.flags).toEqual([`key-format:${shop.topic}`, stale]);
     await shop.repair(stale);
-    expect([await shop.liveKeys(), await shop.flags()]).toEqual([
-      ['{"id":"1"}', '{"id":"2"}', '{"id":"3"}'],
-      [],
+    const keys = ['{"id":"1"}', '{"id":"2"}', '{"id":"3"}'];
+    // A table in which 1 and "1" are the same row has now lost it.
+    expect([await shop.liveKeys(), await shop.flags()]).toEqual([keys, ["outdated-rows:public.t"]]);
+    await shop.repair("outdated-rows:public.t");
+    expect(await shop.flags()).toEqual([]);
+  });
+
+  it("of other flags deletes nothing, and a reset clears them all", async () => {
+    await using shop = await capture({ "backfill.auto.max.rows": 0 });
+    await shop.sql(`${reload}; ALTER TABLE t ADD tier int DEFAULT 1`);
+    await shop.repair("outdated-rows:public.t");
+    expect([(await shop.rows()).length, await shop.flags()]).toEqual([4, [stale]]);
+    await worker.stop(shop.name);
+    await worker.request("DELETE", `/connectors/${shop.name}/offsets`);
+    expect(await shop.flags()).toEqual([]);
+  });
+
+  it("that a refused row interrupts leaves a flag", async () => {
+    await using shop = await capture({ "delete.stale.rows": "public.t" });
+    await shop.sql(`${reload}; UPDATE t SET n = 'NaN' WHERE id = 4`);
+    await expect.poll(shop.flags).toEqual(["refused-rows:public.t", stale]);
+  });
+
+  it("spares the rows of a dropped table that shared the topic", async () => {
+    await using shop = await capture(routed("archive"), `${tables}; INSERT INTO other VALUES (9)`);
+    await shop.sql(`DROP TABLE other; ${reload}`);
+    await shop.repair(stale);
+    expect([await shop.liveKeys("archive"), await shop.flags()]).toMatchObject([
+      { length: 5 },
+      ["undeleted-rows:public.t"],
     ]);
-    const last = Map.groupBy(await recordsOf(cluster, shop.topic), ({ value }) =>
-      value === null ? "delete" : "row",
-    );
-    const timeOf = (kind: "delete" | "row"): number =>
-      Math.max(...last.get(kind)!.map(({ timestamp }) => timestamp));
-    expect(timeOf("row")).toBeGreaterThanOrEqual(timeOf("delete"));
   });
 
   it("says that it cannot find the rows that retention has removed", async () => {

@@ -6,7 +6,7 @@ import type { SourceRecord } from "../../connector.ts";
 import type { Backfill } from "./backfill.ts";
 import type { Capture } from "./capture.ts";
 import type { Damage } from "./known-tables.ts";
-import { flagged, flagId } from "./table-flags.ts";
+import { backfillFlag, flagged, flagId } from "./table-flags.ts";
 import type { TableFormat } from "./table-format.ts";
 import { fullName, NameList, type Survey } from "./table-selection.ts";
 
@@ -54,11 +54,13 @@ export class Repairs {
         ? " The repair deletes those rows downstream. To keep them, dismiss this flag. To decide once and " +
           "for all, add the table to delete.stale.rows or accept.stale.rows."
         : "";
-    flags.raise({
-      id: flagId(isStale ? "stale-rows" : "outdated-rows", name),
-      problem: `${problem}, so consumers may ${harm}.${advice}`,
-      ...(format?.keySchema && { repair: flags.command("snapshot", name) }),
-    });
+    const { repair, ...flag } = backfillFlag(
+      flags,
+      name,
+      isStale,
+      `${problem}, so consumers may ${harm}.${advice}`,
+    );
+    flags.raise(format?.keySchema ? { ...flag, repair: repair! } : flag);
   }
 
   /** Returns false if the event must not be skipped, because no backfill could make up for it. */
@@ -68,7 +70,9 @@ export class Repairs {
     const name = fullName(format.target);
     flags.raise({
       id: flagId("refused-rows", name),
-      problem: `Some events of ${name} are left out until you remove the cause and repair it: ${reason}`,
+      problem:
+        `Some events of ${name} are left out. Once you have removed the cause, the repair emits the ` +
+        `rows that the table has then. The cause: ${reason}`,
       repair: flags.command("snapshot", name),
     });
     if (isDelete) known.noteStale(name, "refused", `A delete from ${name} was left out`);

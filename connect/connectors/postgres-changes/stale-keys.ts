@@ -7,7 +7,7 @@ import type { DatabaseSync } from "node:sqlite";
 import { deserialize, serialize } from "node:v8";
 import type { RawKey, WrittenKey, WrittenTopic, WrittenTopics } from "../../connector.ts";
 import { jsonFormText } from "../../data/json-form.ts";
-import { isObject } from "../../data/schema.ts";
+import { type Data, isObject, kindOf } from "../../data/schema.ts";
 import { retriable } from "../../errors.ts";
 
 const pageSize = 10_000;
@@ -15,6 +15,7 @@ const pageSize = 10_000;
 export interface StaleKey extends RawKey {
   /** The key's fields, as far as they are numbers, text or booleans. */
   readonly fields: Readonly<Record<string, unknown>>;
+  readonly form: string;
 }
 
 /** The end offsets of a topic at one moment, by partition. */
@@ -34,22 +35,32 @@ export const startOf = (mark: Mark, last: Mark | undefined): readonly number[] =
 const hasLostKeys = (topic: WrittenTopic, start: readonly number[]): boolean =>
   !topic.isOnlyCompacted && isAfter(topic.starts, start);
 
+/** The names, kinds and units of a key's columns. Widening a column changes none of them. */
+function formOf({ value, schema }: Data): string {
+  const columns = schema?.fields?.map((field) => field.schema) ?? [schema];
+  const units = columns.map((column) => [column?.name, column?.parameters?.scale]);
+  const kinds = Object.entries(isObject(value) ? value : { value }).map(([name, each]) => [
+    name,
+    kindOf(each),
+  ]);
+  return JSON.stringify([kinds, units]);
+}
+
 function staleKeyOf({ partition, bytes, headers, data }: WrittenKey): StaleKey {
   const entries = Object.entries(isObject(data.value) ? data.value : {});
   const fields = Object.fromEntries(entries.filter(([, value]) => typeof value !== "object"));
-  return { partition, bytes, headers, fields };
+  return { partition, bytes, headers, fields, form: formOf(data) };
 }
 
 export class StaleKeys {
-  /** True if the keys have had several forms. Consumers may then take an old key for a current one. */
-  hasSeveralForms = false;
+  /** The form of the keys that the table has now. Null until one of them has been read. */
+  form: string | null = null;
   /** Set when the last page has been yielded. */
   isComplete = false;
   /**
    * Yields the stale keys in pages, many of them empty. Emit each page before any other record of the table.
    */
   readonly pages: AsyncGenerator<readonly StaleKey[]>;
-  #form: string | null = null;
 
   constructor(written: WrittenTopics, mark: Mark, start: readonly number[]) {
     this.pages = this.#find(written, mark, start);
@@ -89,16 +100,9 @@ export class StaleKeys {
   #note(db: DatabaseSync, keys: readonly WrittenKey[], isBeforeMark: boolean): [] {
     const put = db.prepare("REPLACE INTO keys VALUES (?, ?, ?)");
     const remove = db.prepare("DELETE FROM keys WHERE id = ?1 AND (?2 IS NULL OR part = ?2)");
-    let schema: unknown;
     for (const key of keys) {
       const { data } = key;
-      if (data.schema !== schema || schema === null) {
-        schema = data.schema;
-        const types = Object.entries(Object(data.value)).map(([name, value]) => [name, typeof value]);
-        const form = JSON.stringify(schema ?? (isObject(data.value) ? types : typeof data.value));
-        this.#form ??= form;
-        this.hasSeveralForms ||= form !== this.#form;
-      }
+      if (!isBeforeMark && !key.isTombstone) this.form ??= formOf(data);
       // Equal keys can have different bytes, as when a registry gives their schema a new id.
       const id = jsonFormText(data.value, data.schema, "numbers");
       if (isBeforeMark && !key.isTombstone) put.run(id, key.partition, serialize(staleKeyOf(key)));

@@ -152,7 +152,7 @@ class ChangeReader {
     }
     const formats: TableFormat[] = [];
     for (const [name, format] of byTable) {
-      const isWhole = this.#capture.coversTarget(format, oids);
+      const isWhole = await this.#capture.coversTarget(format, oids);
       known.note(name, { isTruncated: true });
       if (isWhole && events.emitsTruncates) formats.push(format);
       else known.noteStale(name, xid, `${isWhole ? name : `A partition of ${name}`} was truncated`);

@@ -53,6 +53,8 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await shop.db.sql("UPDATE t SET n = 3; DELETE FROM t; SELECT pg_stat_force_next_flush()");
       const reader = shop.start(onlyT, second.offset);
       await reader.flagged("no-identity:public.t");
+      await shop.db.sql("SELECT pg_stat_reset()");
+      await reader.drain();
       await reader[Symbol.asyncDispose]();
       expect(await shop.db.sql(fullTables)).toEqual([]);
       expect(shop.raised.get("no-identity:public.t")?.repair).toMatch(/autoset\.values=public\.t:FULL$/);
@@ -74,10 +76,9 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
     it("reads a publication of inserts that is newer than its slot only when that is safe", async () => {
       await using shop = await shopWith(table("t"));
       const { offset } = await shop.run(admin);
-      const { readsInserts: _, ...known } = JSON.parse(String(offset.known_tables));
       await shop.db.sql(`DROP PUBLICATION ottla_${shop.db.name}_inserts`);
       await shop.db.sql("INSERT INTO t VALUES (1); CREATE TABLE u AS SELECT 1 AS n");
-      await using reader = shop.start(admin, { ...offset, known_tables: JSON.stringify(known) });
+      await using reader = shop.start(admin, offset);
       expect(await reader.summaries()).toEqual(["c t 1"]);
       // The stream ends once the slot has passed the publication, and the task then starts it again.
       expect(await reader.until(() => shop.db.sql("CHECKPOINT").then(() => false))).toEqual([]);
@@ -369,6 +370,13 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       ["a partition is dropped", "DROP TABLE p1", {}, [stale]],
       ["a partition is truncated", "TRUNCATE p1", {}, [stale]],
       ["a partition is dropped after its first row", "INSERT INTO t VALUES (3); DROP TABLE p3", {}, [stale]],
+      [
+        "a partition is detached and attached again",
+        `ALTER TABLE t DETACH PARTITION p1; DELETE FROM p1;
+         ALTER TABLE t ATTACH PARTITION p1 FOR VALUES IN (1)`,
+        {},
+        [stale],
+      ],
       ["an empty partition is dropped", "DROP TABLE p3", {}, []],
       ["a partition is rewritten", "VACUUM FULL p1", {}, []],
       ["stale rows are accepted", "DROP TABLE p1", { "accept.stale.rows": "public.t" }, []],
@@ -381,6 +389,33 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       expect([...(await reader.summaries()), ...(await reader.summaries())].at(-1)).toBe("u t 2");
       expect([...shop.flags.ids]).toEqual(flags);
     });
+  });
+
+  it("does not take a truncated partition for its table if another has just been added", async () => {
+    await using shop = await shopWith(`${partitioned} DROP TABLE p2`, "FOR ALL TABLES");
+    await using reader = shop.start({
+      ...onlyT,
+      "skipped.operations": "none",
+      "heartbeat.interval.ms": 60_000,
+    });
+    await reader.take(1);
+    await shop.db.sql("INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET n = 1");
+    await reader.take(1);
+    await shop.db.sql("CREATE TABLE p2 PARTITION OF t DEFAULT; TRUNCATE p1; INSERT INTO t VALUES (2)");
+    expect([await untilSeen(reader, "c t 2"), [...shop.flags.ids]]).toEqual([["c t 2"], [stale]]);
+  });
+
+  it("tells the conversion of a column that was added with a default from VACUUM FULL", async () => {
+    await using shop =
+      await shopWith(`${table("t", 1)} ALTER TABLE t ADD a int DEFAULT 5, ADD b int DEFAULT 5;
+      ${table("u", 1)} ALTER TABLE u ADD a int DEFAULT 5`);
+    const options = { ...admin, "backfill.auto.max.rows": 0 };
+    const { offset } = await shop.run(options);
+    await shop.db.sql("VACUUM FULL u");
+    await shop.db.sql("ALTER TABLE t ALTER a TYPE int USING a * 100");
+    await using reader = shop.start(options, offset);
+    await reader.flagged("outdated-rows:public.t");
+    expect([...shop.flags.ids]).toEqual(["outdated-rows:public.t"]);
   });
 
   it("reads a new table again if it is renamed before the connector has seen it", async () => {

@@ -20,6 +20,12 @@ export type FlagKind =
 
 export const flagId = (kind: FlagKind, name: string): string => `${kind}:${name}`;
 
+/** A flag that a backfill repairs, with or without deletes. */
+export function backfillFlag(flags: Flags, name: string, isStale: boolean, problem: string): Flag {
+  const repair = flags.command(isStale ? "snapshot --delete-stale" : "snapshot", name);
+  return { id: flagId(isStale ? "stale-rows" : "outdated-rows", name), problem, repair };
+}
+
 /** The names that have a flag of this kind. */
 export const flagged = ({ ids }: Flags, kind: FlagKind): string[] =>
   [...ids].flatMap((id) => (id.startsWith(`${kind}:`) ? id.slice(kind.length + 1) : []));

@@ -76,6 +76,13 @@ function naturalKey({ relation, target, details, shape }: TableSource): readonly
     : identity;
 }
 
+/** `parts` are the schema and the table. */
+export const topicNameOf = (options: FormatContext["options"], parts: readonly string[]): string =>
+  [options["topic.prefix"], ...parts]
+    .join(options["topic.delimiter"])
+    .replace(/[^\w.-]/g, "_")
+    .slice(0, 249);
+
 function rowOf(columns: readonly Column[], tuple: Tuple): Row {
   const row: Record<string, unknown> = {};
   for (const { name, index, read } of columns) setField(row, name, read(tuple[index]));
@@ -106,10 +113,7 @@ export class TableFormat {
     this.#context = context;
     this.#source = source;
     this.target = target;
-    this.topic = [options["topic.prefix"], target.schema, target.name]
-      .join(options["topic.delimiter"])
-      .replace(/[^\w.-]/g, "_")
-      .slice(0, 249);
+    this.topic = topicNameOf(options, [target.schema, target.name]);
     const namesOf = ({ name }: RelationColumn): string[] => columnNames(source.lineage, name);
     const natural = this.#present(naturalKey(source));
     const custom = rules.keys.flatMap((rule) =>

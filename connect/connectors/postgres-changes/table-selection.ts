@@ -68,7 +68,7 @@ export interface ColumnVersion {
   readonly number: number;
   readonly name: string;
   readonly type: string;
-  /** Changes with every ALTER TABLE that concerns the column. */
+  /** Changes when the column is converted. If it has a default, VACUUM FULL leaves this alone. */
   readonly version: string;
   readonly isGenerated: boolean;
   /** Whether rows that are older than the column have a value in it. */
@@ -88,6 +88,8 @@ export interface TableVersion {
   readonly isEmpty: boolean | null;
   /** Tells a truncate from VACUUM FULL if the file has changed. */
   readonly mayBeTruncated: boolean;
+  /** Changes when a partition is attached again. */
+  readonly attachment: string | null;
   /** The names of the columns whose default stands in for older rows. */
   readonly filled: readonly string[];
   /** The captured columns, for a table that events are attributed to. */
@@ -114,6 +116,7 @@ export interface Publication {
   readonly sendsGenerated: boolean;
   /** The state of the second publication. A slot fails at changes that are older than a publication. */
   readonly inserts: "missing" | "newer than the slot" | "readable";
+  readonly insertsOid: number | null;
 }
 
 export interface Survey {

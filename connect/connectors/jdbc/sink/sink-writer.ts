@@ -335,7 +335,7 @@ export class JdbcSinkWriter implements SinkWriter {
           error instanceof Misfit &&
           // With dead letters, a narrow column may be a deliberate filter.
           !this.#context.skipsBadRecords &&
-          (await widenColumn(database, error, change.record, this.#settings.evolves))
+          (await widenColumn(database, error, change.record, this.#settings.evolves, this.#context.warn))
         ) {
           this.#tables.delete(table);
           return await this.#rowsOf(database, changes);

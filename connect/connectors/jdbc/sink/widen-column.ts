@@ -62,10 +62,13 @@ export async function widenColumn(
   { message, cell: { table, column, data, fits } }: Misfit,
   record: SinkRecord,
   evolves: boolean,
+  warn: (message: string) => void,
 ): Promise<boolean> {
   const { dialect } = database;
   const type = widerTypes(column, data, dialect).find((wider) => fits(columnTypeOf(dialect, wider)));
-  if (type === undefined || !(evolves || isCaptured(record))) return false;
+  // As doubles, the existing floats show other digits, which is right only if the source did the same.
+  const mayEvolve = evolves && !type?.startsWith("double");
+  if (type === undefined || !(mayEvolve || isCaptured(record))) return false;
   const repair = await alterStatement(database, table, column, type);
   const isUnchanged = async (): Promise<boolean> =>
     (await describeTable(database, table.name))?.columns.some(
@@ -79,7 +82,9 @@ export async function widenColumn(
     if (evolves && repair !== undefined) {
       await database.transaction(async () => {
         await database.query(lock);
-        if (await isUnchanged()) await database.query(repair);
+        if (!(await isUnchanged())) return;
+        await database.query(repair);
+        warn(`A value did not fit, so auto.evolve has run: ${repair}`);
       });
     }
   } catch (error) {
