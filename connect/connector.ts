@@ -61,6 +61,8 @@ export interface WrittenTopic {
 
 /** The topics of a source, in which it can look for keys that it should delete. */
 export interface WrittenTopics {
+  /** Whether a schema registry has to accept each change of the values' schema. */
+  readonly hasRegistry: boolean;
   /** The topic that the transforms send a record to, or null if they drop or refuse it. */
   topicOf(record: SourceRecord): string | null;
   /** Waits until the yielded records are written. Resolves with null if the topic does not exist. */
@@ -191,6 +193,8 @@ export interface SinkContext<Options = unknown> extends ConnectorContext<Options
    * one. Rejects unless `errors.tolerance` is `all`.
    */
   readonly reject: (record: SinkRecord, reason: string) => Promise<void>;
+  /** For a flag's `set`: how to stop reading a topic. Null if it is the only one. */
+  readonly without?: (topic: string) => readonly [option: string, value: string] | null;
   /** True with `errors.tolerance=all`. */
   readonly skipsBadRecords?: boolean;
   /** The name of the connector. */

@@ -17,6 +17,7 @@ import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import type { ConnectorFiles } from "./connector-files.ts";
+import { setOptions } from "./set-options.ts";
 import { snapshot } from "./snapshot.ts";
 import { list, logs, status } from "./status.ts";
 import { connectorPath, requestWorker, type UrlOptions, workerOf } from "./worker-client.ts";
@@ -89,12 +90,9 @@ export function addConnectCommands(program: Command): void {
     .action(snapshot);
   withUrl(connect.command("set"))
     .argument("<name>", "the connector's name")
-    .argument("<option=value...>", "the options to change", configSetting)
+    .argument("<option=value...>", "the options to change; option+=value adds to a list", configSetting)
     .description("change some options of a running connector")
-    .action(async (connector: string, changes: Config, options: UrlOptions) => {
-      await requestWorker(await workerOf(options), "PATCH", `${connectorPath(connector)}/config`, changes);
-      progress(`${visible(connector)} is changed; if a file defines it, make the same change there`);
-    });
+    .action(setOptions);
   withUrl(connect.command("dismiss"))
     .argument("<name>", "the connector's name")
     .argument("<flag>", "the flag's id, as `ottla connect status` shows it")

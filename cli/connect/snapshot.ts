@@ -17,6 +17,10 @@ interface Offsets {
   readonly offsets: readonly { readonly offset: Readonly<Record<string, unknown>> }[];
 }
 
+/** The table may be given without its schema. */
+const isOfTable = (flag: string, table: string): boolean =>
+  [":", "."].some((mark) => flag.endsWith(mark + table));
+
 export async function snapshot(
   name: string,
   table: string,
@@ -42,6 +46,11 @@ export async function snapshot(
     const { offsets } = await requestWorker<Offsets>(worker, "GET", `${path}/offsets`);
     const running = offsets.find(({ offset }) => offset.backfill !== undefined)?.offset;
     if (running === undefined) {
+      const flags = ((await status()).flags ?? []).filter(({ id }) => isOfTable(id, table));
+      for (const { problem, repair } of flags) progress(visible(`${problem} To repair it: ${repair}`));
+      const failed = flags.find(({ id }) => /^(refused|undeleted)-rows:/.test(id));
+      if (failed !== undefined)
+        throw new ClusterFailure(`the backfill has ended with the flag ${visible(failed.id)}`);
       if (offsets.some(({ offset }) => !offset.backfill_cancelled)) return report(true, "has finished");
       const cause = offsets.length === 0 ? "its offsets were reset" : "of a problem that its status shows";
       throw new ClusterFailure(`a backfill of ${name} was cancelled, because ${cause}`);
@@ -53,7 +62,9 @@ export async function snapshot(
       throw new ClusterFailure(`${reason}; the backfill continues when the task runs again`);
     }
     const count = running.backfill_rows ? `${running.backfill_rows} rows so far` : undefined;
-    const line = [count, reason].filter(Boolean).join("; ");
+    const line = [running.backfill_searching ? "deleting stale rows" : count, reason]
+      .filter(Boolean)
+      .join("; ");
     if (line !== shown && line !== "") progress(visible(line));
     shown = line;
   }

@@ -196,6 +196,11 @@ export class SinkTask implements RunningTask {
       task,
       stalled: (reason) => this.#stalls.set("connector", reason),
       reject: (record, reason) => this.#reject(record, reason),
+      without: (topic) => {
+        const { topics, topicsRegex } = this.#task.settings;
+        if ("test" in topics) return ["topics.regex", `(?!\\Q${topic}\\E$)(?:${topicsRegex})`];
+        return topics.length > 1 ? ["topics", topics.filter((each) => each !== topic).join()] : null;
+      },
       skipsBadRecords: this.#task.settings.toleratesErrors,
       noteOf: (topic, partition) => this.#input.find({ topic, partition })?.note ?? "",
       commit: () => this.#commit(this.#input.partitions),

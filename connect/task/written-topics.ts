@@ -17,6 +17,7 @@ export function writtenTopics(deps: TopicDeps, path: RecordPath, drain: () => Pr
       .toSorted((a, b) => a.partition - b.partition)
       .map(({ offset }) => offset);
   return {
+    hasRegistry: task.steps.value.registry !== undefined,
     topicOf: (record: SourceRecord) => orElse(() => path.fromSource(record)?.topic, null) ?? null,
     async describe(topic) {
       await drain();

@@ -50,8 +50,9 @@ export class SchemaInput implements SchemaReader {
     const text =
       `${topic}-${partition} at offset ${raw.offset}: the key has ${has}, but the program's key schema has ` +
       `the id ${keyId}. The id decides the partition, so equal keys could miss each other in a store or ` +
-      'join; use the producers\' key schema, or add .repartition("...") after the source ' +
-      '(for a table: .toStream().repartition("...").toTable("..."))';
+      'join. Add .repartition("...") after the source (for a table: ' +
+      '.toStream().repartition("...").toTable("...")) ' +
+      "or, if the topic has only one key schema, use that one";
     throw new StreamsError("WRONG_TOPIC", text);
   }
 }

@@ -7,8 +7,8 @@
 // A backfill with deletes then looks for stale keys in the table's topic, a page at a time.
 //
 // Until it ends, every offset has {backfill, backfill_key, backfill_rows}, and with deletes also
-// {backfill_deletes, backfill_mark}. If one is cancelled, they have {backfill_cancelled} until the next
-// request.
+// {backfill_deletes, backfill_mark, backfill_searching}. If one is cancelled, they have {backfill_cancelled}
+// until the next request.
 import type { SourceContext, SourceOffset, SourceRecord } from "../../connector.ts";
 import { ConfigError, fullMessage, retriable } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
@@ -136,6 +136,7 @@ export class Backfill implements AsyncDisposable {
       ...(this.#queue.length > 0 && { backfill: this.#queue.join(), ...key, backfill_rows: this.#rows }),
       ...(this.#deleting.size > 0 && { backfill_deletes: [...this.#deleting].join() }),
       ...(this.#mark !== null && { backfill_mark: JSON.stringify(this.#mark) }),
+      ...(this.#isRead && { backfill_searching: true }),
       ...(this.#isCancelled && { backfill_cancelled: true }),
     };
   }
@@ -307,13 +308,14 @@ export class Backfill implements AsyncDisposable {
     this.#rows += events.length;
     if (chunk.key !== null) this.#updateFields(chunk.query.isResumable);
     else {
-      this.#context.log(`finished the backfill of ${fullName(table)} after ${this.#rows} rows`);
+      this.#context.log(`the backfill has emitted the ${this.#rows} rows of ${fullName(table)}`);
       const { flags, options } = this.#capture;
       flags.clear(flagId("outdated-rows", fullName(table)));
       if (options["interval.handling.mode"] !== null)
         flags.clear(flagId("rounded-intervals", fullName(table)));
       this.#isRead = true;
       if (this.#mark === null) this.#nextTable();
+      else this.#updateFields(chunk.query.isResumable);
     }
     return events;
   }

@@ -190,7 +190,16 @@ export class Capture {
     const oids = new Set(relations.flatMap(({ columns }) => columns.map(({ typeOid }) => typeOid)));
     const types = await readTypes(this.session, [...oids]);
     const { options, warn, flags, server } = this;
-    return { options, warn, flags, types, moneyScale: server.moneyScale, rules: this.#rules, digests };
+    return {
+      options,
+      warn,
+      flags,
+      hasRegistry: this.written?.hasRegistry ?? false,
+      types,
+      moneyScale: server.moneyScale,
+      rules: this.#rules,
+      digests,
+    };
   }
 
   async #define(tables: readonly TableName[]): Promise<void> {

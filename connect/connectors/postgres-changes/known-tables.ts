@@ -60,6 +60,8 @@ export interface Findings {
   readonly withUnsentChanges: Table[];
   /** New tables of which rows were deleted before they were published. */
   readonly withMissedEvents: Table[];
+  /** Tables that have another name now, by the former one, which no table has taken. */
+  readonly renamed: Map<string, Table>;
 }
 
 interface State {
@@ -408,7 +410,7 @@ export class KnownTables {
   /** Call it when the stream has reached the survey's LSN. */
   review(survey: Survey, selection: TableSelection, isMaintained: boolean): Findings {
     const state = this.#state;
-    const findings: Findings = { withUnsentChanges: [], withMissedEvents: [] };
+    const findings: Findings = { withUnsentChanges: [], withMissedEvents: [], renamed: new Map() };
     const known = new Set(Object.values(state.tables).flatMap(({ members }) => members));
     const knownParents = new Set([...known].map((oid) => survey.tables.get(oid)?.parent));
     const isBornPublished = ({ table, target, publishedAs }: CapturedTable): boolean =>
@@ -459,6 +461,8 @@ export class KnownTables {
     for (const [name, entry] of Object.entries(state.tables)) {
       if (groups.has(name)) continue;
       const table = survey.tables.get(entry.oid);
+      if (table && fullName(table) !== name && entry.shape && entry.members.length > 0)
+        findings.renamed.set(name, table);
       const isEmptied = table?.isPartitioned && fullName(table) === name && selection.isSelected(table);
       if (isEmptied) this.#noteLeft(name, entry, []);
       // If the table is captured again later, a snapshot cannot show which rows were deleted in between.

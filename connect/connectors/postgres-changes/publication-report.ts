@@ -137,20 +137,36 @@ export function requireIncluded(capture: Capture, survey: Survey): void {
   if (missing.length > 0) throw new Error(unpublishedMessage(capture, survey, missing));
 }
 
-export function reportFindings(capture: Capture, { withUnsentChanges, withMissedEvents }: Findings): void {
-  const { flags, known, options, warn } = capture;
+export function reportFindings(
+  capture: Capture,
+  { withUnsentChanges, withMissedEvents, renamed }: Findings,
+): void {
+  const { flags, known, selection, warn } = capture;
   const option = "replica.identity.autoset.values";
   const unsent = withUnsentChanges.flatMap((table) => {
     const name = fullName(table);
-    const entries = [...options[option], patternOf(name)].map((pattern) => `${pattern}:FULL`);
     const problem =
       `The updates and deletes of ${name} are not captured, because it has no usable replica identity. ` +
       "Add a primary key or, if you need only its inserts, add it to accept.stale.rows.";
     // PostgreSQL cannot publish a virtual generated column, which REPLICA IDENTITY FULL would require.
-    const repair = table.generated !== "v" && { repair: flags.command("set", `${option}=${entries}`) };
+    const repair = table.generated !== "v" && {
+      repair: flags.command("set", `${option}+=${patternOf(name)}:FULL`),
+    };
     return known.isAccepted(name, "") ? [] : [[name, { problem, ...repair }] as const];
   });
   setFlags(flags, "no-identity", new Map(unsent));
+  for (const [name, table] of renamed) {
+    const problem = `${name} has been renamed to ${fullName(table)}, so its topic gets no more changes.`;
+    const set = `table.include.list+=${patternOf(fullName(table))}`;
+    const repair = !selection.included.allows(fullName(table)) && { repair: flags.command("set", set) };
+    if (selection.isSelected(table)) warn(`${problem} They go to the topic of its new name.`);
+    else
+      flags.raise({
+        id: flagId("renamed", name),
+        problem: `${problem} It is not captured under its new name.`,
+        ...repair,
+      });
+  }
   for (const table of withMissedEvents) {
     const name = fullName(table);
     const problem =

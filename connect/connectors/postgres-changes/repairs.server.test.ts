@@ -6,6 +6,7 @@ import type { DatabaseServer } from "../../../test/connect/servers/database-serv
 import { missingPostgres, startPostgres } from "../../../test/connect/servers/postgres.ts";
 import { recordsOf, TestWorker } from "../../../test/connect/test-worker.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
+import { runMain } from "../../../test/support/commands/run-main.ts";
 import { Cluster } from "../../../testing/index.ts";
 import { configTexts } from "../../options.ts";
 
@@ -69,9 +70,9 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
         const last = new Map((await recordsOf(cluster, of)).map(({ key, value }) => [String(key), value]));
         return [...last].flatMap(([key, value]) => (value === null ? [] : key)).sort();
       },
-      async repair(id: string): Promise<void> {
+      async repair(id: string): Promise<number> {
         await expect.poll(flags).toContain(id);
-        await runRepair(worker, (await worker.flags(name)).find((flag) => flag.id === id)!.repair);
+        return await runRepair(worker, (await worker.flags(name)).find((flag) => flag.id === id)!.repair);
       },
       async [Symbol.asyncDispose](): Promise<void> {
         await worker.request("DELETE", `/connectors/${name}`);
@@ -232,7 +233,7 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     await using shop = await capture();
     await shop.sql(`${damage}; INSERT INTO t VALUES (4)`);
     await expect.poll(shop.rows).toHaveLength(4);
-    await shop.repair("refused-rows:public.t");
+    expect(await shop.repair("refused-rows:public.t")).not.toBe(0);
     expect(await shop.flags()).toEqual(["refused-rows:public.t"]);
     await shop.sql(remedy);
     await shop.repair("refused-rows:public.t");
@@ -266,7 +267,59 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     await shop.sql("INSERT INTO t VALUES (4); INSERT INTO other VALUES (1)");
     await expect.poll(() => shop.liveKeys(`${shop.name}.public.other`)).toHaveLength(1);
     await expect.poll(shop.flags).toEqual(["refused-rows:public.t"]);
-    expect(await worker.state(shop.name)).toBe("RUNNING");
+    const [allow, snapshot] = (await worker.flags(shop.name))[0]!.repair.split(" && ");
+    await runMain([...allow!.split(" ").slice(1), "--bootstrap", cluster.bootstrap]);
+    expect([await runRepair(worker, snapshot!), await shop.flags()]).toEqual([0, []]);
+    expect(await shop.liveKeys()).toHaveLength(4);
+  });
+
+  it("does not turn intervals into strings that a registry would refuse", async () => {
+    await using shop = await capture({ "value.converter": avro });
+    await shop.sql("ALTER TABLE t ADD term interval; INSERT INTO t VALUES (4, 1, '1 month')");
+    await shop.repair("rounded-intervals:public.t");
+    await shop.sql("INSERT INTO t VALUES (5, 1, '1 day')");
+    await expect.poll(shop.liveKeys).toHaveLength(5);
+    await expect.poll(shop.flags).toEqual([]);
+  });
+
+  it("follows renamed tables, and its commands add up", async () => {
+    await using shop = await capture(
+      { "table.include.list": "public.t,public.other" },
+      `${tables}; INSERT INTO other VALUES (1)`,
+    );
+    await shop.sql("ALTER TABLE t RENAME TO u; ALTER TABLE other RENAME TO v");
+    await expect.poll(shop.flags).toEqual(["renamed:public.other", "renamed:public.t"]);
+    for (const { repair } of await worker.flags(shop.name)) await runRepair(worker, repair);
+    await expect.poll(() => shop.liveKeys(`${shop.name}.public.u`)).toHaveLength(3);
+    await expect.poll(() => shop.liveKeys(`${shop.name}.public.v`)).toHaveLength(1);
+    await expect.poll(shop.flags).toEqual([]);
+  });
+
+  it("takes a scratch table without a key out of a sink", async () => {
+    await using shop = await capture();
+    await using copy = await server.createDatabase();
+    const name = `${shop.name}-copy`;
+    const options = {
+      "insert.mode": "upsert",
+      "pk.mode": "record_key",
+      "auto.create": true,
+      "table.name.format": "t",
+    };
+    const unwrap = { transforms: "unwrap", "transforms.unwrap.type": "ExtractNewRecordState" };
+    await worker.put(name, {
+      "connector.class": "jdbc-sink",
+      "topics.regex": `${shop.name}\\..*`,
+      ...copy.configFor("writer"),
+      ...options,
+      ...unwrap,
+    });
+    await shop.sql("CREATE TABLE scratch AS TABLE t");
+    await expect.poll(() => worker.flags(name)).toHaveLength(1);
+    await runRepair(worker, (await worker.flags(name))[0]!.repair);
+    await shop.sql("INSERT INTO t VALUES (4)");
+    await expect.poll(() => copy.sql("TABLE t")).toHaveLength(4);
+    await expect.poll(() => worker.flags(name)).toEqual([]);
+    await worker.request("DELETE", `/connectors/${name}`);
   });
 
   it("is not offered where errors.tolerance=none is set", async () => {

@@ -2,6 +2,7 @@
 //
 // A small table is read again at once, and a large one is flagged. Rows are deleted downstream only on
 // request, because after a truncate or a dropped partition those may be the last copies.
+import { typedCommand } from "../../../base/shell-command.ts";
 import type { SourceRecord } from "../../connector.ts";
 import type { Backfill } from "./backfill.ts";
 import type { Capture } from "./capture.ts";
@@ -68,12 +69,16 @@ export class Repairs {
     if (!this.#isCopied(format)) return false;
     const { flags, known } = this.#capture;
     const name = fullName(format.target);
+    const snapshot = flags.command("snapshot", name);
+    const subject = /register a schema in "(.+?)":.* incompatible/s.exec(reason)?.[1];
+    const allow = subject && typedCommand(["ottla", "schemas", "config", subject, "--compatibility", "NONE"]);
+    const step = allow
+      ? "If their consumers can read the new schema, the repair allows it, and"
+      : "Once you have removed the cause, the repair";
     flags.raise({
       id: flagId("refused-rows", name),
-      problem:
-        `Some events of ${name} are left out. Once you have removed the cause, the repair emits the ` +
-        `rows that the table has then. The cause: ${reason}`,
-      repair: flags.command("snapshot", name),
+      problem: `Some events of ${name} are left out. ${step} emits the table's rows. The cause: ${reason}`,
+      repair: allow ? `${allow} && ${snapshot}` : snapshot,
     });
     if (isDelete) known.noteStale(name, "refused", `A delete from ${name} was left out`);
     this.settle();
@@ -88,11 +93,16 @@ export class Repairs {
 
   /** Clears the flags of tables that are gone, and continues a repair that began with a change of options. */
   review({ tables }: Survey): void {
-    const { flags, selection, options } = this.#capture;
+    const { flags, known, selection, options } = this.#capture;
     const selected = [...tables.values()].filter((table) => selection.isSelected(table));
     const oids = new Map(selected.map((table) => [fullName(table), table.oid]));
     for (const kind of ["stale-rows", "outdated-rows", "refused-rows", "rounded-intervals"] as const) {
       for (const name of flagged(flags, kind)) if (!oids.has(name)) flags.clear(flagId(kind, name));
+    }
+    for (const name of flagged(flags, "renamed")) {
+      const table = tables.get(known.oidOf(name));
+      if (oids.has(name) || table === undefined || selection.isSelected(table))
+        flags.clear(flagId("renamed", name));
     }
     const mode = options["interval.handling.mode"];
     for (const name of mode === null ? [] : flagged(flags, "rounded-intervals")) {

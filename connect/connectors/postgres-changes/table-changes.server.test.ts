@@ -57,7 +57,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       await reader.drain();
       await reader[Symbol.asyncDispose]();
       expect(await shop.db.sql(fullTables)).toEqual([]);
-      expect(shop.raised.get("no-identity:public.t")?.repair).toMatch(/autoset\.values=public\.t:FULL$/);
+      expect(shop.raised.get("no-identity:public.t")?.repair).toMatch(/autoset\.values\+=public\.t:FULL$/);
 
       await using again = shop.start({ ...onlyT, ...autoset }, reader.offset);
       expect(await again.flagged(stale)).toMatch(/may have had changes .* has no key/);

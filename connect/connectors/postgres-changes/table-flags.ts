@@ -11,6 +11,7 @@ export type FlagKind =
   /** These last as long as their cause. */
   | "unpublished"
   | "no-identity"
+  | "renamed"
   | "unread-slot"
   | "shared-topic"
   /** The connector cannot repair these. */

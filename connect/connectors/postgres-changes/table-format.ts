@@ -25,6 +25,7 @@ export interface FormatContext extends TypeContext {
   readonly digests: Digests;
   readonly warn: (message: string) => void;
   readonly flags: Flags;
+  readonly hasRegistry: boolean;
 }
 
 /** What the schemas require. A registry refuses a version that requires more than the one before. */
@@ -217,16 +218,18 @@ export class TableFormat {
   }
 
   #flagLoss(column: string, loss: Loss): void {
-    const { options, flags } = this.#context;
+    const { options, flags, hasRegistry } = this.#context;
     const name = fullName(this.target);
     if (loss === "months" && options["interval.handling.mode"] === null) {
+      const advice = hasRegistry
+        ? "The command accepts that. interval.handling.mode=string is exact, but the registry refuses " +
+          "the change unless the subjects of all tables with intervals have the compatibility NONE."
+        : "The repair emits all intervals as ISO 8601 strings, and reads this table again. To keep " +
+          "microseconds, set interval.handling.mode=numeric instead.";
       flags.raise({
         id: flagId("rounded-intervals", name),
-        problem:
-          `${name}.${column} has intervals with months, which are counted as 30.4375 days. The repair ` +
-          "emits all intervals as ISO 8601 strings, and reads this table again. To keep microseconds, set " +
-          "interval.handling.mode=numeric instead.",
-        repair: flags.command("set", "interval.handling.mode=string"),
+        problem: `${name}.${column} has intervals with months, which are counted as 30.4375 days. ${advice}`,
+        repair: flags.command("set", `interval.handling.mode=${hasRegistry ? "numeric" : "string"}`),
       });
     } else if (loss !== "months" && !options["accept.lossy.values"]) {
       const problem = `Values of ${name}.${column} lose their ${loss}, for which the schema has no room.`;

@@ -35,9 +35,11 @@ export async function differences(db: TestDatabase, table: string, copy: readonl
   return lines.map(({ line }) => String(line));
 }
 
-/** Runs a flag's `ottla connect` command as a shell would. */
-export async function runRepair({ worker }: TestWorker, command: string): Promise<void> {
+/** Runs a flag's `ottla connect` command as a shell would, and returns its exit code. */
+export async function runRepair({ worker }: TestWorker, command: string): Promise<number> {
   const words = command.match(/'[^']*'|\S+/g)!.map((word) => word.replaceAll("'", ""));
   const { err, code } = await runMain([...words.slice(1), "--url", worker.localUrl]);
-  if (code !== 0) throw new Error(`${command} failed: ${err}`);
+  // A command that leaves a flag says so, and the caller looks at the flags.
+  if (code !== 0 && !err.includes("has ended with the flag")) throw new Error(`${command} failed: ${err}`);
+  return code;
 }

@@ -27,7 +27,7 @@ export class HeldPartitions {
   }
 
   release(place: Place): void {
-    this.#held.delete(partitionQueue(place));
+    if (this.#held.delete(partitionQueue(place))) this.#tried.add(place.topic);
   }
 
   /** Returns the records that it holds back. If `apply` throws TableProblem, it must have stored nothing. */

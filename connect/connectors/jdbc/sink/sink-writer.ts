@@ -297,6 +297,13 @@ export class JdbcSinkWriter implements SinkWriter {
       } catch (error) {
         const isSkipped =
           error instanceof TableProblem && error.details.maySkip && this.#context.skipsBadRecords;
+        if (error instanceof TableProblem && error.details.maySkip && !isSkipped) {
+          const set = this.#context.without?.(record.origin.topic);
+          const advice = set
+            ? ". Rows without that key cannot be written, so the repair leaves the topic out"
+            : "";
+          throw new TableProblem(error.kind, error.message + advice, { record, ...(set && { set }) });
+        }
         if (!(error instanceof DataError || isSkipped)) throw error;
         await this.#reject(record, error.message);
       }
