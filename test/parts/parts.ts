@@ -172,9 +172,16 @@ export const parts: readonly Part[] = [
   {
     name: "connectors",
     about: "each connector against its real server, also after an upgrade from the last release",
-    files: ["connect/**/*.server.test.ts", "test/connect/{upgrade,routine-work/routine-work}.test.ts"],
+    files: ["connect/**/*.server.test.ts", "test/connect/upgrade.test.ts"],
     needs: ["databases", "servers"],
     covers: ["connect/", "test/connect/"],
+  },
+  {
+    name: "routine-work",
+    about: "generated migrations and maintenance under load, after which each copy must equal its table",
+    files: ["test/connect/routine-work/*.test.ts"],
+    needs: ["databases"],
+    covers: ["connect/connectors/postgres-changes/", "connect/task/"],
   },
   {
     name: "postgres-18",

@@ -1,4 +1,4 @@
-// test: when CI runs each part. The fixed list always runs, and six sets take turns. On two slow cores the
+// test: when CI runs each part. The fixed list always runs, and seven sets take turns. On two slow cores the
 // list takes about 32 minutes and a set up to 28. Only `simulation` and `mutants` are too long for CI.
 import { withFixtures } from "./fixtures.ts";
 import type { History } from "./history.ts";
@@ -62,7 +62,11 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "growth",
-    parts: ["memory", "load", "scaling", "postgres-18"],
+    parts: ["memory", "load", "scaling"],
+  },
+  {
+    name: "postgres",
+    parts: ["routine-work", "postgres-18"],
   },
 ];
 

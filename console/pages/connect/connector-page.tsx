@@ -43,7 +43,16 @@ const taskColumns: readonly Column<TaskRow>[] = [
 
 const flagColumns: readonly Column<FlagRow>[] = [
   { title: "Since", width: momentWidth, isMinor: true, cell: ({ sinceMs }) => moment(sinceMs) },
-  { title: "Problem", wraps: true, cell: ({ problem }) => <Text>{problem}</Text> },
+  {
+    title: "Problem",
+    wraps: true,
+    cell: ({ id, problem }) => (
+      <div>
+        {code(id)}
+        <Text>{problem}</Text>
+      </div>
+    ),
+  },
   { title: "Repair", wraps: true, cell: ({ repair }) => code(repair) },
   { title: "Copy", width: 64, cell: ({ repair }) => <CopyButton text={repair} label="Copy the command" /> },
 ];
