@@ -53,7 +53,7 @@ export interface WrittenTopic {
   /** The offsets of the first and the next record, by partition. */
   readonly starts: readonly number[];
   readonly ends: readonly number[];
-  /** True if the topic keeps the last record of each key for ever. */
+  /** True if the topic keeps the last record of each key indefinitely. */
   readonly isOnlyCompacted: boolean;
   /** The other sources of this worker group that have written to it. */
   readonly otherWriters: readonly string[];

@@ -91,7 +91,7 @@ export class TaskFlags implements Flags {
     return connectCommand(this.#deps.connector, verb, words);
   }
 
-  /** Gives up on the flags that are not stored yet. Whatever waits for them then waits for ever. */
+  /** Abandons unstored flags. Their promise never settles, so that no later offset is stored. */
   close(): void {
     this.#closing.abort();
   }

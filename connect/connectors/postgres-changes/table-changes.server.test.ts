@@ -405,7 +405,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
     expect([await untilSeen(reader, "c t 2"), [...shop.flags.ids]]).toEqual([["c t 2"], [stale]]);
   });
 
-  it("tells the conversion of a column that was added with a default from VACUUM FULL", async () => {
+  it("flags a converted column that has a default, but not VACUUM FULL", async () => {
     await using shop =
       await shopWith(`${table("t", 1)} ALTER TABLE t ADD a int DEFAULT 5, ADD b int DEFAULT 5;
       ${table("u", 1)} ALTER TABLE u ADD a int DEFAULT 5`);
