@@ -41,7 +41,9 @@ export function connectFailure(place: string, error: unknown): Error {
   if (tests.some((isTransient) => isTransient(error))) {
     return new RetriableError(`${place} is unavailable: ${fullMessage(error)}`, { cause: error });
   }
-  return new Error(`cannot connect to ${place}: ${fullMessage(error)}`, { cause: error });
+  // From version 16 on, PostgreSQL names a missing privilege only in the detail.
+  const reason = [fullMessage(error), (error as { detail?: string }).detail].filter(Boolean).join(". ");
+  return new Error(`cannot connect to ${place}: ${reason}`, { cause: error });
 }
 
 /** Wraps a transient error of the driver in a RetriableError, and returns any other as it is. */

@@ -104,14 +104,15 @@ describe("a backfill", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =>
   });
 
   it("lets other tables' changes pass while its table is locked", async () => {
-    await using shop = await ChangeFixture.create(server, tables(1));
-    await using reader = shop.start(chunksOf(5), await started(shop, chunksOf(5)));
+    await using shop = await ChangeFixture.create(server, tables(2));
+    await using reader = shop.start(chunksOf(1), await started(shop, chunksOf(1)));
+    expect((await reader.take(1)).map(summary)).toEqual(["r t 1"]);
     await using admin = await shop.db.session("admin");
     await admin.sql("BEGIN; LOCK t");
     await shop.db.sql("INSERT INTO other VALUES (1)");
     expect((await reader.take(1)).map(summary)).toEqual(["c other 1"]);
     await admin.sql("COMMIT");
-    expect((await reader.take(1)).map(summary)).toEqual(["r t 1"]);
+    expect((await reader.take(1)).map(summary)).toEqual(["r t 2"]);
   });
 
   it.each([

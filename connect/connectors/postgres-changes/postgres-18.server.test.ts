@@ -43,6 +43,18 @@ describe("postgres-changes on version 18", { ...skipWhen(build.missing), timeout
     },
   );
 
+  it("says that it is waiting if a table is locked when it starts", async () => {
+    await using shop = await ChangeFixture.create(server, generated("t", "PRIMARY KEY", "STORED"));
+    const { offset } = await shop.run();
+    await using locker = await shop.db.session("admin");
+    await locker.sql("BEGIN; LOCK t; INSERT INTO t VALUES (2, 2)");
+    await using reader = shop.start({}, offset);
+    const taken = reader.take(1);
+    await expect.poll(() => reader.stalled).toMatch(/exclusive lock/);
+    await locker.sql("COMMIT");
+    expect([envelopeOf((await taken)[0]).after, reader.stalled]).toEqual([{ id: 2, net: 2 }, null]);
+  });
+
   it("adds generated columns to an older publication only when it blocks a table", async () => {
     await using shop = await ChangeFixture.create(
       server,

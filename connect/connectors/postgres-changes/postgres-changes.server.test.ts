@@ -371,6 +371,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
       const filtered = { "publication.autocreate.mode": "filtered", "publication.name": 'It\'s, "ours"' };
       const { offset } = await shop.run({ ...filtered, "table.include.list": "public.t" });
       await using reader = shop.start({ ...filtered, "table.include.list": "public.[tuv]{1,2}" }, offset);
+      await reader.until(() => String(reader.offset.known_tables).includes("public.u"));
       await reader.drain();
       await shop.db.sql(`INSERT INTO u VALUES (1); CREATE TABLE v (id int PRIMARY KEY);
         INSERT INTO v VALUES (1); ALTER TABLE v OWNER TO reader`);

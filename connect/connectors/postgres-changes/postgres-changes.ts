@@ -100,7 +100,10 @@ async function* readWithSlot(context: Context, deps: StreamDeps, stored: StoredS
       `Rows may be missing: the last snapshot was unfinished or had no slot, and snapshot.mode is ${mode}.`,
     );
   }
-  const survey = await capture.survey();
+  const unlocked = await capture.surveyIfUnlocked();
+  if (unlocked === null) context.stalled("waiting for an exclusive lock on a published table to end");
+  const survey = unlocked ?? (await capture.survey());
+  context.stalled(null);
   const targets = await capture.targets(survey);
   capture.requireProtection(targets);
   if (needsSnapshot && !resumes) known.noteSnapshot(survey.lsn);
