@@ -5,7 +5,7 @@ import type { MissingRange, ReaderDeps } from "./changelog-position.ts";
 import type { ChangelogRecord, Lease } from "./task-state.ts";
 
 /** Reading waits for the disk once this much is unwritten. */
-const unwrittenBytesMax = 1024 * 1024;
+const unwrittenBytesMax = 256 * 1024;
 const recordOverheadBytes = 100;
 /** Compaction cannot remove a value and then its tombstone in less time, whatever the topic's settings. */
 const tombstoneLifeMinMs = 1_000;
