@@ -113,6 +113,8 @@ interface Change {
 
 /** On a truncate event, this tells ExtractNewRecordState that it loses nothing by dropping the event. */
 const deletesFollow = { "__ottla.deletes.follow": true };
+/** On a delete, this tells jdbc-sink that the key's columns may no longer exist. */
+const formerKey = { "__ottla.former.key": true };
 
 export class ChangeEvents {
   /** Called for a row with a value that cannot be converted. Returns true if its events may be left out. */
@@ -161,8 +163,11 @@ export class ChangeEvents {
    */
   remove(format: TableFormat, rawKey: StaleKey | null, origin: Origin): SourceRecord[] {
     if (this.#skipped.has("d")) return [];
-    const event = this.#record(format, { operation: "d", key: null, before: null, after: null }, origin);
-    const value = { ...(event.value as Row), before: rawKey && format.rowWith(rawKey.fields) };
+    const before = rawKey && format.rowWith(rawKey.fields);
+    const headers = rawKey !== null && before === null && { headers: formerKey };
+    const change = { operation: "d", key: null, before: null, after: null, ...headers } as const;
+    const event = this.#record(format, change, origin);
+    const value = { ...(event.value as Row), before };
     const record = { ...event, value, ...(rawKey && { rawKey }) };
     return this.#options["tombstones.on.delete"]
       ? [record, { ...record, value: null, valueSchema: null }]

@@ -322,6 +322,33 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     await worker.request("DELETE", `/connectors/${name}`);
   });
 
+  it("leaves a sink its rows after a key column was renamed", async () => {
+    await using shop = await capture();
+    await using copy = await server.createDatabase();
+    const name = `${shop.name}-copy`;
+    await worker.put(name, {
+      "connector.class": "jdbc-sink",
+      topics: shop.topic,
+      ...copy.configFor("writer"),
+      "insert.mode": "upsert",
+      "pk.mode": "record_key",
+      "delete.enabled": true,
+      "unwrap.change.events": true,
+      "auto.create": true,
+      "table.name.format": "t",
+    });
+    const rows = () => copy.sql("TABLE t ORDER BY 1").catch(() => []);
+    await expect.poll(rows).toHaveLength(3);
+    await shop.sql("ALTER TABLE t RENAME id TO code; INSERT INTO t VALUES (4)");
+    await expect.poll(() => worker.flags(name)).toHaveLength(1);
+    await shop.repair(stale);
+    await copy.sql((await worker.flags(name))[0]!.repair);
+    await shop.sql("UPDATE t SET n = 1");
+    await expect.poll(rows).toEqual([1, 2, 3, 4].map((code) => ({ code, n: "1.00" })));
+    await expect.poll(() => worker.flags(name)).toEqual([]);
+    await worker.request("DELETE", `/connectors/${name}`);
+  });
+
   it("is not offered where errors.tolerance=none is set", async () => {
     await using shop = await capture({ "errors.tolerance": "none", "errors.restart": "never" });
     await shop.sql("ALTER TABLE t ADD big text; UPDATE t SET big = repeat('x', 2000000)");

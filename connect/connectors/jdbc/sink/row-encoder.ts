@@ -76,6 +76,16 @@ export class RowEncoder {
     return this.#columns.get(field) ?? (ignoresCase ? this.#columns.get(field.toLowerCase()) : undefined);
   }
 
+  /** Leaves out the deletes of a source's former key if the table has lost its columns too. */
+  applicable(changes: readonly RowChange[]): RowChange[] {
+    return changes.filter(
+      ({ operation, record, keys }) =>
+        operation !== "delete" ||
+        !record.headers.some(({ key }) => key === "__ottla.former.key") ||
+        keys.every((field) => this.columnOf(field) !== undefined),
+    );
+  }
+
   /** Skips fields that have no column. Throws DataError or TableProblem. */
   encode(change: RowChange, flags: Flags): Row {
     const { table } = this;

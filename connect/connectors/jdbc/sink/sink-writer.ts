@@ -320,7 +320,7 @@ export class JdbcSinkWriter implements SinkWriter {
       try {
         const { encoder } = known;
         if (missingFields(encoder, changes).length === 0)
-          return changes.map((change) => encoder.encode(change, flags));
+          return encoder.applicable(changes).map((change) => encoder.encode(change, flags));
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
       }
@@ -333,7 +333,7 @@ export class JdbcSinkWriter implements SinkWriter {
     if (encoder === null) return [];
     this.#tables.set(table, { encoder, expiresMs: performance.now() + descriptionMs });
     const rows: Row[] = [];
-    for (const change of changes) {
+    for (const change of encoder.applicable(changes)) {
       try {
         if (!this.#rejected.has(change.record)) rows.push(encoder.encode(change, flags));
       } catch (error) {

@@ -142,7 +142,7 @@ export async function setUpTable(
 
 export function missingFields(encoder: RowEncoder, changes: readonly RowChange[]): string[] {
   const missing = new Set<string>();
-  for (const { fields } of changes) {
+  for (const { fields } of encoder.applicable(changes)) {
     for (const field of fields.keys()) if (encoder.columnOf(field) === undefined) missing.add(field);
   }
   return [...missing];
