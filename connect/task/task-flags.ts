@@ -10,6 +10,7 @@ const problemLengthMax = 1_000;
 /** A flag that is raised again reaches the worker at most this often, in case it has been dismissed. */
 const repeatMs = 1_000;
 const retryMs = 1_000;
+const onlyLater = " Changing the option does not correct what has been written before.";
 
 /** A task's calls to its worker about flags. */
 export interface FlagStore {
@@ -42,13 +43,15 @@ export class TaskFlags implements Flags {
 
   /** Rejects with ConfigError if a flag still stops the task. `onStop` is called when a new one does. */
   async open(onStop: (error: Error) => void): Promise<void> {
-    const { loadFlags, config, stopsOnFlag } = this.#deps;
+    const { env, loadFlags, config, stopsOnFlag } = this.#deps;
     this.#onStop = onStop;
     for (const flag of await loadFlags()) {
       const [option, value] = flag.option ?? [];
       this.ids.add(flag.id);
-      if (option !== undefined && (config[option] ?? null) !== value) this.clear(flag.id);
-      else if (stopsOnFlag && flag.stops) throw this.#stop(flag);
+      if (option !== undefined && (config[option] ?? null) !== value) {
+        env.log.warn({ flag: flag.id, since: flag.since }, `${option} has cleared a flag: ${flag.problem}`);
+        this.clear(flag.id);
+      } else if (stopsOnFlag && flag.stops) throw this.#stop(flag);
     }
   }
 
@@ -60,7 +63,7 @@ export class TaskFlags implements Flags {
     const isNew = !this.ids.has(id);
     const stored: StoredFlag = {
       id,
-      problem: redact(flag.problem).slice(0, problemLengthMax),
+      problem: redact(flag.problem).slice(0, problemLengthMax) + (set === undefined ? "" : onlyLater),
       repair: repairOf(this, flag),
       since: new Date(env.clock.wallMs()).toISOString(),
       ...(isNew && stopsOnFlag && { stops: true }),

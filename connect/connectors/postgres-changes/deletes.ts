@@ -8,6 +8,7 @@ import { type TableFormat, topicNameOf } from "./table-format.ts";
 import { fullName } from "./table-selection.ts";
 
 const lostKeys = "retention has removed its oldest records; a compacted topic would keep their keys";
+const unreadRows = "no snapshot has put its first rows into the topic";
 
 export class Deletes implements AsyncDisposable {
   readonly #capture: Capture;
@@ -48,7 +49,8 @@ export class Deletes implements AsyncDisposable {
       id: flagId("undeleted-rows", name),
       problem:
         `Consumers may keep rows that ${name} no longer has. The connector cannot find them all, because ` +
-        `${reason}. Delete them downstream, or empty the copies and backfill the table.`,
+        `${reason}. Delete them downstream, or empty the copies and backfill the table. If all its ` +
+        "consumers apply truncate events, add it to accept.stale.rows.",
     });
     flags.clear(flagId("stale-rows", name));
   }
@@ -74,8 +76,10 @@ export class Deletes implements AsyncDisposable {
   settleFlags(): void {
     const { flags, known } = this.#capture;
     const name = fullName(this.#format.target);
+    const hasUnreadRows = !known.wantsRows(name) && known.sweptOf(name) === undefined;
     known.note(name, { swept: this.#mark });
-    if (!this.#keys.isComplete) Deletes.flagUndeleted(this.#capture, name, lostKeys);
+    if (hasUnreadRows) Deletes.flagUndeleted(this.#capture, name, unreadRows);
+    else if (!this.#keys.isComplete) Deletes.flagUndeleted(this.#capture, name, lostKeys);
     else flags.clear(`key-format:${this.#mark.topic}`);
     flags.clear(flagId("stale-rows", name));
   }

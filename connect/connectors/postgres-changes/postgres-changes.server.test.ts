@@ -88,6 +88,7 @@ describe("postgres-changes", { ...skipWhen(missingPostgres), timeout: 60_000 }, 
         offset: { lsn: row!.lsn, skip: 0 },
         signal: stopping.signal,
         warn: () => {},
+        stalled: () => {},
         onStored: () => {},
       };
       let batches = 0;

@@ -189,6 +189,13 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     ]);
   });
 
+  it("says that it cannot find the rows that no snapshot has read", async () => {
+    await using shop = await capture({ "snapshot.mode": "no_data", "skipped.operations": "none" });
+    await shop.sql(`INSERT INTO t VALUES (9); ${reload}`);
+    await expect.poll(shop.flags).toEqual(["undeleted-rows:public.t"]);
+    await expect.poll(shop.rows).toMatchObject([{ id: 2 }, { id: 4 }]);
+  });
+
   it("deletes nothing from a topic that another table or connector writes to", async () => {
     await using tablesShare = await capture(routed("merged"));
     await using one = await capture({ ...routed("shards"), "table.include.list": "public.t" });

@@ -68,6 +68,8 @@ function everywhere(sink: SinkFixture): void {
       event("c", null, { n: 1 }, "u"),
     ]);
     expect([flags().map(({ id }) => id), rejected]).toEqual([["truncate:t", "unwritable:u"], {}]);
+    await sink.write({ ...copying, "truncate.enabled": true }, [{ ...event("t", null), headers }]);
+    expect(await sink.rows()).toEqual([]);
   });
 }
 
@@ -96,6 +98,26 @@ function onServers(sink: SinkFixture): void {
     await open.writer.write(recordsOf([plain, event("c", { id: large }, { price: null })]));
     for (const _ of ["key", "name"]) await repair(sink, open);
     expect([await sink.rows(), Object.keys(open.rejected)]).toEqual([[`${large}|null|null`], ["0"]]);
+  });
+
+  it("leaves it to a person to turn floats into doubles", async () => {
+    await using open = await sink.open({ ...copying, "auto.evolve": true });
+    await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, n FLOAT(24))");
+    if (sink.kind.dialect === "postgresql") await sink.db.sql("ALTER TABLE t OWNER TO writer");
+    await open.writer.write(recordsOf([event("c", { id: 1 }, { n: 0.123456789012 })]));
+    await repair(sink, open);
+    expect(await sink.rows()).toEqual(["1|0.123456789012"]);
+  });
+
+  it("flags numbers that look like seconds, and names a unit for that table only", async () => {
+    await sink.db.sql("CREATE TABLE t (at TIMESTAMP(3) NULL); CREATE TABLE u (at TIMESTAMP(3) NULL)");
+    const records = [{ value: { at: 1_798_700_000 } }, { topic: "u", value: { at: 1_798_700_000_000 } }];
+    const { flags } = await sink.write({}, records);
+    expect(flags()).toMatchObject([{ set: ["time.units", "t.at:seconds"] }]);
+    await sink.db.sql("DELETE FROM t; DELETE FROM u");
+    const repaired = await sink.write({ "time.units": "t.at:seconds" }, records);
+    const years = ["t", "u"].map((table) => `SELECT EXTRACT(YEAR FROM at) FROM ${table}`);
+    expect([repaired.flags(), await sink.rows(years.join(" UNION ALL "))]).toEqual([[], ["2026", "2026"]]);
   });
 
   it("neither widens nor holds back with errors.tolerance=all", async () => {

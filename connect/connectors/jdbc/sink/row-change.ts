@@ -75,10 +75,9 @@ function unwrap(record: SinkRecord, format: string, settings: SinkSettings): Row
   });
   if (op === "d") return settings["delete.enabled"] ? deleteOf(record, table, settings) : skippedDelete;
   if (op === "t") {
-    // Unlike the truncate, each delete is in order with the other records of its key.
-    if (settings["delete.enabled"] && deletesFollow(record)) return { operation: "skip" };
     if (settings["truncate.enabled"])
       return { record, table, operation: "truncate", fields: new Map(), keys: [] };
+    if (settings["delete.enabled"] && deletesFollow(record)) return { operation: "skip" };
     const warning = `${table} keeps the rows that its source has truncated, because truncate.enabled is off.`;
     if (settings["truncate.enabled"] === false || !settings["delete.enabled"])
       return { operation: "skip", warning };

@@ -124,9 +124,10 @@ export class RowEncoder {
     const { zone, unitOf, "binary.text.encoding": binaryText, "time.units": units } = this.#settings;
     let set: Flag["set"];
     const onGuess: Encoding["onGuess"] = (option, likely) => {
-      set = [option, option === "time.units" ? [...units, `${field}:${likely}`].join() : likely];
+      const pair = `${table.name.table}.${field}:${likely}`;
+      set = [option, option === "time.units" ? [...units, pair].join() : likely];
     };
-    const encoding = { dialect, zone, unit: unitOf(field), binaryText, onGuess };
+    const encoding = { dialect, zone, unit: unitOf(field, table.name.table), binaryText, onGuess };
     try {
       // MySQL can store the current time in place of null.
       const refusesNull = dialect === "mysql" && column.type.kind === "timestamp" && !column.isNullable;

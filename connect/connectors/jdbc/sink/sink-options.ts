@@ -78,8 +78,8 @@ export const sinkOptions = {
   ),
   "db.timezone": timeZone("The time zone of timestamp columns that have none. The default is UTC."),
   "time.units": list(
-    "Pairs of field:unit for plain numbers in date and time columns. The field * stands for all others. " +
-      `Units: ${[...unitNanos.keys()].join(", ")}.`,
+    "Pairs of field:unit or table.field:unit for plain numbers in date and time columns. The field * " +
+      `stands for all others. Units: ${[...unitNanos.keys()].join(", ")}.`,
     [],
   ),
   "binary.text.encoding": oneOf(
@@ -207,7 +207,7 @@ export interface SinkSettings extends Options {
   readonly tableOf: (topic: string) => string;
   readonly includes: (topic: string, field: string) => boolean;
   /** Nanoseconds per unit of a field's plain numbers. */
-  readonly unitOf: (field: string) => bigint | null;
+  readonly unitOf: (field: string, table?: string) => bigint | null;
 }
 
 type Options = OptionsOf<typeof sinkOptions>;
@@ -244,7 +244,8 @@ export function sinkSettings(
     isPlaceholder: placeholderTest(options["unavailable.value.placeholder"], md5),
     tableOf: tableNaming(options),
     includes: fieldFilter(options),
-    unitOf: (field) => units.get(field) ?? units.get("*") ?? null,
+    unitOf: (field, table = "") =>
+      units.get(`${table}.${field}`) ?? units.get(field) ?? units.get("*") ?? null,
   };
   checkSettings(settings);
   return settings;

@@ -66,7 +66,7 @@ export async function widenColumn(
 ): Promise<boolean> {
   const { dialect } = database;
   const type = widerTypes(column, data, dialect).find((wider) => fits(columnTypeOf(dialect, wider)));
-  // As doubles, the existing floats show other digits, which is right only if the source did the same.
+  // As doubles, the existing floats would show other digits.
   const mayEvolve = evolves && !type?.startsWith("double");
   if (type === undefined || !(mayEvolve || isCaptured(record))) return false;
   const repair = await alterStatement(database, table, column, type);
@@ -79,7 +79,7 @@ export async function widenColumn(
     // Without the lock, a task could undo another's wider type, and round the values that it has written.
     const lock =
       dialect === "mysql" ? "DO GET_LOCK('ottla', 86400)" : "SELECT pg_advisory_xact_lock(hashtext('ottla'))";
-    if (evolves && repair !== undefined) {
+    if (mayEvolve && repair !== undefined) {
       await database.transaction(async () => {
         await database.query(lock);
         if (!(await isUnchanged())) return;
