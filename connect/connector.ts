@@ -65,7 +65,9 @@ export interface WrittenTopics {
   readonly hasRegistry: boolean;
   /** The topic that the transforms send a record to, or null if they drop or refuse it. */
   topicOf(record: SourceRecord): string | null;
-  /** Waits until the yielded records are written. Resolves with null if the topic does not exist. */
+  /** Resolves when the yielded records are written. */
+  drain(): Promise<void>;
+  /** Drains first. Resolves with null if the topic does not exist. */
   describe(topic: string): Promise<WrittenTopic | null>;
   /** Yields the keys between two offsets of each partition, in batches. */
   keys(topic: string, from: readonly number[], to: readonly number[]): AsyncGenerator<readonly WrittenKey[]>;
@@ -195,6 +197,8 @@ export interface SinkContext<Options = unknown> extends ConnectorContext<Options
   readonly reject: (record: SinkRecord, reason: string) => Promise<void>;
   /** For a flag's `set`: how to stop reading a topic. Null if it is the only one. */
   readonly without?: (topic: string) => readonly [option: string, value: string] | null;
+  /** Whether `topics` or `topics.regex` includes the topic. */
+  readonly subscribes?: (topic: string) => boolean;
   /** True with `errors.tolerance=all`. */
   readonly skipsBadRecords?: boolean;
   /** The name of the connector. */

@@ -352,8 +352,9 @@ export class Herder {
       // A task without flags does not wait for the offset topic, which a sink has no other use for.
       loadFlags: async () => (this.state.flags.of(connector).length > 0 ? this.state.flagsOf(connector) : []),
       storeFlag: async (id, flag) => {
-        if (flag === null || !this.state.flags.has(connector, id))
-          await this.state.writeOffsets([flagRecord(connector, id, flag)]);
+        if (flag !== null && this.state.flags.has(connector, id)) return false;
+        await this.state.writeOffsets([flagRecord(connector, id, flag)]);
+        return true;
       },
       loadOtherWriters: async (topic) =>
         this.state.configs.connectors

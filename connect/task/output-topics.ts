@@ -63,6 +63,11 @@ export class OutputTopics {
     this.#producer = readProducerOptions({ ...deps.task.connection, ...deps.task.settings.clients.producer });
   }
 
+  /** How many topics have been admitted. */
+  get count(): number {
+    return this.#topics.size;
+  }
+
   /** A quick test that most records pass. Returns the record to send, or null if it needs `admit`. */
   admitted(given: ConvertedRecord): ConvertedRecord | null {
     const open = this.#topics.get(given.topic);

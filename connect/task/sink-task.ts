@@ -201,6 +201,10 @@ export class SinkTask implements RunningTask {
         if ("test" in topics) return ["topics.regex", `(?!\\Q${topic}\\E$)(?:${topicsRegex})`];
         return topics.length > 1 ? ["topics", topics.filter((each) => each !== topic).join()] : null;
       },
+      subscribes: (topic) => {
+        const { topics } = this.#task.settings;
+        return "test" in topics ? topics.test(topic) : topics.includes(topic);
+      },
       skipsBadRecords: this.#task.settings.toleratesErrors,
       noteOf: (topic, partition) => this.#input.find({ topic, partition })?.note ?? "",
       commit: () => this.#commit(this.#input.partitions),

@@ -30,6 +30,8 @@ import { writtenTopics } from "./written-topics.ts";
 
 /** Yield to the event loop after this many records. */
 const chunkMax = 1_000;
+/** The longest wait for the first record of a topic to be written. */
+const firstRecordMs = 1_000;
 /** With exactly-once, records wait for the offset that covers them, up to these limits. */
 const held = { recordsMax: 50_000, bytesMax: 64 * 1024 * 1024, timeoutMs: 5_000 };
 /** A `read` may never end and yield nothing, so one that has lasted this long counts as recovered. */
@@ -298,7 +300,8 @@ export class SourceReader {
   }
 
   async #takeSlowly(record: SourceRecord, converting: Converting): Promise<void> {
-    const { topics, stalls } = this.#deps;
+    const { topics, stalls, task } = this.#deps;
+    const topicCount = topics.count;
     let converted: ConvertedRecord | null;
     try {
       converted = await converting;
@@ -310,6 +313,9 @@ export class SourceReader {
       converted = null;
     }
     this.#add(converted, record.offset);
+    // While the producer looks up a new topic, later records for the others would overtake this one.
+    if (topicCount > 0 && topics.count > topicCount && !task.settings.isExactlyOnce)
+      await withTimeout(task.env.clock, firstRecordMs, this.#drain());
   }
 
   /** Throws unless the source can read the record again later, or `errors.tolerance` lets it go. */

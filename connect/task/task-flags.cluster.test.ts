@@ -77,7 +77,7 @@ describe("a flag", () => {
   );
 
   it("can be dismissed, and hides secrets", async () => {
-    const flag = { id: "gap", problem: "The server refuses s3cr3t-token." };
+    const flag = { id: "gap", problem: "The server refuses s3cr3t-token.", repair: "login s3cr3t-token" };
     await using worker = await run(numbers({ end: 4 }, flag), { token: "s3cr3t-token" });
     await expect.poll(worker.ids).toEqual(["gap"]);
     expect(JSON.stringify(await worker.flags(worker.name))).not.toContain("s3cr3t");
@@ -103,7 +103,7 @@ describe("with errors.stop.on.flag", () => {
   it("a source stays failed on any worker, until it is restarted", async () => {
     const first = await run(numbers(), config);
     const { name } = first;
-    await expect.poll(() => first.state(name)).toMatch(/^FAILED: Item 2 is incomplete\. To repair it/);
+    await expect.poll(() => first.state(name)).toMatch(/^FAILED: Item 2 is incomplete\. To continue/);
     await first[Symbol.asyncDispose]();
 
     await using second = await run(numbers(), config, name);
@@ -112,6 +112,27 @@ describe("with errors.stop.on.flag", () => {
     await second.request("POST", `/connectors/${name}/restart?includeTasks=true`);
     await expect.poll(second.values).toEqual([1, 2, 3]);
     expect(await second.ids()).toEqual([gap.id]);
+  });
+
+  it("a flag is dismissed only after a restart, and stops the task again if it returns", async () => {
+    let raisesAgain = false;
+    const recurring = source({
+      start: { next: 1 },
+      async *read({ offset, flags }) {
+        if (offset.next === 1 || raisesAgain) flags.raise(gap);
+        yield { offset: { next: 2 } };
+      },
+    });
+    await using worker = await run(recurring, config);
+    const { name } = worker;
+    const dismiss = () => worker.request("POST", `/ottla/connectors/${name}/dismiss`, { flag: gap.id });
+    await expect.poll(worker.ids).toEqual([gap.id]);
+    await expect(dismiss()).rejects.toThrow("Restart the connector");
+    await worker.request("POST", `/connectors/${name}/restart?includeTasks=true`);
+    await expect.poll(() => worker.offsets(name)).toEqual([{ next: 2 }]);
+    await dismiss();
+    raisesAgain = true;
+    await expect.poll(() => worker.state(name)).toMatch(/^FAILED: Item 2 is incomplete/);
   });
 
   it("a sink fails before the flagged record, even if it catches the error", async () => {

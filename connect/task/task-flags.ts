@@ -15,8 +15,8 @@ const onlyLater = " Changing the option does not correct what has been written b
 /** A task's calls to its worker about flags. */
 export interface FlagStore {
   readonly loadFlags: () => Promise<readonly StoredFlag[]>;
-  /** Null clears the flag. One that is already raised keeps its text and its time. */
-  readonly storeFlag: (id: string, flag: StoredFlag | null) => Promise<void>;
+  /** Null clears the flag. Resolves with false if it is already raised, and keeps its text and its time. */
+  readonly storeFlag: (id: string, flag: StoredFlag | null) => Promise<boolean>;
 }
 
 export interface TaskFlagsDeps extends FlagStore {
@@ -64,14 +64,14 @@ export class TaskFlags implements Flags {
     const stored: StoredFlag = {
       id,
       problem: redact(flag.problem).slice(0, problemLengthMax) + (set === undefined ? "" : onlyLater),
-      repair: repairOf(this, flag),
+      repair: redact(repairOf(this, flag)),
       since: new Date(env.clock.wallMs()).toISOString(),
-      ...(isNew && stopsOnFlag && { stops: true }),
+      ...(stopsOnFlag && { stops: true }),
       ...(set !== undefined && { option: [set[0], config[set[0]] ?? null] }),
     };
     if (isNew) env.log.warn({ flag: id, repair: stored.repair }, stored.problem);
     this.#store(id, stored);
-    if (stored.stops) {
+    if (isNew && stopsOnFlag) {
       const error = this.#stop(stored);
       // The connector might catch the error.
       this.#onStop(error);
@@ -99,8 +99,10 @@ export class TaskFlags implements Flags {
     this.#closing.abort();
   }
 
-  #stop({ problem, repair }: StoredFlag): ConfigError {
-    const remedy = `To repair it, run: ${repair}. To continue with the flag, run: ${this.command("restart")}`;
+  #stop({ id, problem, repair }: StoredFlag): ConfigError {
+    const restart = `To continue with the flag, run: ${this.command("restart")}`;
+    const isManual = repair === this.command("dismiss", id);
+    const remedy = isManual ? restart : `To repair it, run: ${repair}. ${restart}`;
     return new ConfigError(`${problem} ${remedy}`, "errors.stop.on.flag");
   }
 
@@ -110,7 +112,9 @@ export class TaskFlags implements Flags {
     const write = async (): Promise<void> => {
       for (; !signal.aborted; await sleep(env.clock, retryMs, signal)) {
         try {
-          return await storeFlag(id, flag);
+          // Only the worker knows whether the flag has been dismissed since this task raised it.
+          if ((await storeFlag(id, flag)) && flag?.stops) this.#onStop(this.#stop(flag));
+          return;
         } catch (error) {
           env.log.warn({ flag: id, reason: fullMessage(error) }, "could not store a flag, retrying");
         }

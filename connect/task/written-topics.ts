@@ -19,6 +19,7 @@ export function writtenTopics(deps: TopicDeps, path: RecordPath, drain: () => Pr
   return {
     hasRegistry: task.steps.value.registry !== undefined,
     topicOf: (record: SourceRecord) => orElse(() => path.fromSource(record)?.topic, null) ?? null,
+    drain,
     async describe(topic) {
       await drain();
       stopping.throwIfAborted();

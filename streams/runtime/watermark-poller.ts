@@ -19,6 +19,11 @@ const tablePollMs = 20;
 /** If nothing waits here, polls only find out whether other tasks wait for pending results. */
 const holdingPollMs = 1_000;
 const warningIntervalMs = 30_000;
+/**
+ * Producers' clocks differ, so a table's later timestamp does not prove that its earlier updates have passed.
+ * A lookup that is younger than this waits for the offsets instead.
+ */
+const liveMs = 10_000;
 
 interface WatermarkPollerDeps {
   readonly env: ClientEnv;
@@ -158,8 +163,10 @@ export class WatermarkPoller {
     }
     const finished = (end: PartitionEnd): number =>
       this.#isIdle(end, positions, settings.idleWaitMs) ? Number.POSITIVE_INFINITY : -1;
+    // With idleWaitMs, a busy partition gets no mark.
+    const trustedMs = settings.idleWaitMs === 0 ? env.clock.wallMs() - liveMs : Number.POSITIVE_INFINITY;
     for (const watermarks of new Set(waiting.map((wait) => wait.watermarks)))
-      watermarks.advance(positions, ends, finished);
+      watermarks.advance(positions, ends, finished, trustedMs);
     wake();
     if (failure !== null) throw failure;
     if (nowMs >= this.#checkAtMs) this.#warnOfStalls(goals, waiting);

@@ -115,6 +115,7 @@ export class Watermarks {
   #epochs = "";
   #ends: readonly PartitionEnd[] = [];
   #positions = new Positions([]);
+  #trustedMs = Number.POSITIVE_INFINITY;
 
   /** Follows the progress of `sources`. */
   constructor({ subTopologies }: Plan, flow: Flow, sources: readonly SourceSpec[], purpose: Purpose) {
@@ -138,13 +139,16 @@ export class Watermarks {
 
   /**
    * Takes the committed offsets, and the ends of the topics as read after them. `idleTimeOf` returns how far
-   * a source partition counts as having got once it is read to that end, or -1 unless it is idle.
+   * a source partition counts as having got once it is read to that end, or -1 unless it is idle. Without a
+   * mark, its timestamps take it no further than `trustedMs`.
    */
   advance(
     positions: Positions,
     ends: readonly PartitionEnd[],
     idleTimeOf: (end: PartitionEnd) => number,
+    trustedMs = Number.POSITIVE_INFINITY,
   ): void {
+    this.#trustedMs = trustedMs;
     this.#positions = positions;
     if (this.#purpose === "lookup") this.#checkEpochs();
     for (const end of this.#ends) this.#reach(end);
@@ -211,7 +215,7 @@ export class Watermarks {
   of(partition: TopicPartition, lagMs = 0): number {
     const reached = this.#reached.get(topicPartitionKey(partition)) ?? -1;
     if (this.#writers.has(partition.topic)) return reached;
-    return Math.max(reached, this.#positions.timesOf(partition).time - lagMs);
+    return Math.max(reached, Math.min(this.#trustedMs, this.#positions.timesOf(partition).time - lagMs));
   }
 
   /** The link's watermark at an offset: no record from there on is older. */

@@ -104,6 +104,14 @@ function writeAction(
   throw new DataError(`write.method=upsert would round the field ${quoted(rounded)}; cast it to a string`);
 }
 
+/** The server merges an update's objects, so one that stands in for a replacement removes them first. */
+export function withRemovals(operation: Operation, options: ElasticsearchOptions): Operation[] {
+  if (operation.action !== "update" || options["write.method"] === "upsert") return [operation];
+  const objects = Object.entries(parseJson(operation.document!) as object).filter(([, it]) => isObject(it));
+  const document = JSON.stringify(Object.fromEntries(objects.map(([name]) => [name, null])));
+  return objects.length === 0 ? [operation] : [{ ...operation, document }, operation];
+}
+
 function idOf({ key, keySchema }: SinkRecord): string {
   const plain = key instanceof Uint8Array ? base64(key) : key;
   const id = typeof plain === "string" ? plain : jsonFormText(plain, keySchema);

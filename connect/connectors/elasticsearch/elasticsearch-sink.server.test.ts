@@ -110,8 +110,8 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
     const text = "__debezium_unavailable_value";
     await write("kept", [{ key: "1", value: { n: 0, text: "old" }, offset: 500 }]);
     const changes = [
-      { n: 1, text: "long" },
-      { n: 2, text },
+      { n: 1, text: "long", roles: { admin: true } },
+      { n: 2, text, roles: { user: true } },
     ].map((value) => ({ key: "1", value }));
     expect((await write("kept", changes)).warnings).toEqual([]);
     const { warnings } = await write(
@@ -119,7 +119,10 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
       [3, 4].map((n) => ({ key: "2", value: { n, text } })),
     );
     expect(warnings).toEqual([expect.stringContaining("Snapshot the source table")]);
-    expect(await documents("kept")).toEqual({ 1: { n: 2, text: "long" }, 2: { n: 4 } });
+    expect(await documents("kept")).toEqual({
+      1: { n: 2, text: "long", roles: { user: true } },
+      2: { n: 4 },
+    });
   });
 
   it("appends each record to a data stream once, with its time", async () => {

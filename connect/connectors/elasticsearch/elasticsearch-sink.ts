@@ -20,6 +20,7 @@ import {
   type Outcome,
   operationOf,
   outcomeOf,
+  withRemovals,
 } from "./bulk.ts";
 import { dataStreamOf } from "./data-streams.ts";
 import { type ElasticsearchOptions, elasticsearchOptions } from "./options.ts";
@@ -125,7 +126,7 @@ class ElasticsearchWriter implements SinkWriter {
     const operations: Operation[] = [];
     for (const record of records) {
       const operation = await this.#operationOf(record);
-      if (operation !== null) operations.push(operation);
+      if (operation !== null) operations.push(...withRemovals(operation, this.#context.options));
     }
     for (const bulk of inBulks(operations, this.#context.options)) {
       const outdated = await this.#write(await this.#withCreations(bulk));

@@ -200,6 +200,14 @@ describe("uploads that pause", () => {
     expect(source.raised).toMatchObject(flagged("Upload it again"));
   });
 
+  test("DELETE spares a file that may have been misread", async () => {
+    const { left, put, source } = watch({ "a.csv": "id,name\n1,ada\n" }, { "cleanup.policy": "DELETE" });
+    await source.poll();
+    put("a.csv", "2,bob\n3,cy\n");
+    await source.poll();
+    expect(left()).toContain("failed/a.csv");
+  });
+
   test.each([
     ["MOVE", "lacks the header"],
     ["DELETE", "lacks the header"],

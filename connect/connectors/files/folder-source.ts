@@ -278,9 +278,12 @@ class Poll {
 
   /** Returns the path to watch. A failed file has none, because the user may correct it there. */
   async #remove(file: FoundFile): Promise<string | null> {
-    const { options, checkPath } = this.#context;
+    const { options, checkPath, flags, warn } = this.#context;
     const policy = options["cleanup.policy"];
-    const hasFailed = this.#progress.get(file.name)?.state === "failed";
+    // A flag means that rows may have been misread, and the file may be their last copy.
+    const isSpared = policy === "DELETE" && flags.ids.values().some((id) => !id.startsWith(heldPrefix));
+    if (isSpared) warn(`While a flag is raised, files are moved to ${failedFolder(options)}, not deleted.`);
+    const hasFailed = isSpared || this.#progress.get(file.name)?.state === "failed";
     if (policy === "DELETE" && !hasFailed) return await rm(file.path, { force: true }).then(() => null);
     const finished = join(finishedFolder(options), policy === "MOVEBYDATE" ? dayOf(file.modifiedMs) : "");
     const folder = hasFailed ? failedFolder(options) : finished;

@@ -346,6 +346,16 @@ describe("a timestamp", () => {
     expect(await timestampOf(value, more)).toMatchObject([undefined, flag]);
   });
 
+  it("does not move the offset ahead, even if its unit is only likely", async () => {
+    const now = Math.floor(Date.now() / 1_000);
+    const body = [now - 5, now + 7_200].map((time, id) => ({ id, at: time }));
+    await using server = await startHttp(() => ({ body }));
+    const url = `${server.url}/?since=\${offset.timestamp}`;
+    const options = { "http.request.url": url, "http.response.record.offset.pointer": dated };
+    const source = new PolledSource(httpSource, options, { timestamp: 0 });
+    expect([await source.poll(), source.offset]).toMatchObject([body, { timestamp: now - 5 }]);
+  });
+
   it("goes into the next request unless it is no time at all", async () => {
     const body = ["Feb 1, 2025 10:00", "soon", null].map((time, id) => ({ id, at: time }));
     await using server = await startHttp(() => ({ body }));

@@ -235,7 +235,7 @@ class Poll {
     const { newest, startMs } = seen;
     const { flags } = this.#context;
     const since = fieldText(newest.timestamp);
-    if ((this.#timestamps.ofRecord(newest.timestamp, flags) ?? 0) > startMs + dayMs) {
+    if ((this.#timestamps.ofRecord(newest.timestamp, flags, startMs) ?? 0) > startMs + dayMs) {
       const problem =
         `The offset ${since} is in the future, so earlier items are missed. Move it back, or set ` +
         `${unitOption}=none if items are listed by a future date.`;
@@ -345,7 +345,7 @@ class Poll {
       fingerprint: digest(twins === 0 ? identity : `${identity} ${twins}`),
       content: () => digest(jsonFormText(value)),
       position: positionOf(fields, this.#timestamps),
-      ms: this.#timestamps.ofRecord(fields.timestamp, this.#context.flags),
+      ms: this.#timestamps.ofRecord(fields.timestamp, this.#context.flags, Date.now()),
       canResume:
         !this.#convertsTime || !("timestamp" in fields) || this.#timestamps.ms(fields.timestamp) !== null,
     };

@@ -61,7 +61,7 @@ export class Timestamps {
   }
 
   /** The timestamp for an item's record. Null if the value is no time, or if its meaning is in doubt. */
-  ofRecord(value: unknown, flags: Flags): number | null {
+  ofRecord(value: unknown, flags: Flags, nowMs: number): number | null {
     const { [unitOption]: unit, [patternOption]: pattern } = this.#options;
     if (unit === "none" || (value ?? "") === "") return null;
     const text = fieldText(value);
@@ -79,8 +79,11 @@ export class Timestamps {
     // Without a unit, a number must be milliseconds, or too small for a time in any unit.
     if (unit !== null || this.#isOnlyPattern(text) || !numeric.test(text) || canOnlyBeMillis(ms)) return ms;
     const problem = `The timestamp ${text} has no known unit, so records get the current time.`;
-    if (ms >= 1e8) flags.raise({ id: "time-unit:items", problem, set: [unitOption, likelyUnit(ms)] });
-    return null;
+    if (ms < 1e8) return null;
+    flags.raise({ id: "time-unit:items", problem, set: [unitOption, likelyUnit(ms)] });
+    // An item that is probably dated ahead must not move the offset there. A larger number may be an id.
+    const likelyMs = (ms * Number(nanosPer(likelyUnit(ms)))) / 1e6;
+    return likelyMs > nowMs && likelyMs < nowMs + 366 * dayMs ? Math.floor(likelyMs) : null;
   }
 
   /** The timestamp `ms` later, in the same form. A number counts as milliseconds. */

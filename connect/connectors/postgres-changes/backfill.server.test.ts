@@ -103,6 +103,18 @@ describe("a backfill", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =>
     expect([after, source.snapshot, reader.stalled]).toEqual([{ id: 1, n: 1 }, "incremental", null]);
   });
 
+  it("dates its rows no later than the changes that follow them", async () => {
+    await using shop = await ChangeFixture.create(server, tables(30));
+    await using reader = shop.start(chunksOf(1), await started(shop, chunksOf(1)));
+    const records: SourceRecord[] = [];
+    for (let id = 0; id < 30; id++) {
+      await shop.db.sql(`INSERT INTO other VALUES (${id})`);
+      records.push(...(await reader.take(2)));
+    }
+    const times = records.map(({ timestamp }) => Number(timestamp));
+    expect(times).toEqual(times.toSorted((a, b) => a - b));
+  });
+
   it("lets other tables' changes pass while its table is locked", async () => {
     await using shop = await ChangeFixture.create(server, tables(2));
     await using reader = shop.start(chunksOf(1), await started(shop, chunksOf(1)));

@@ -16,7 +16,7 @@ import { readDefinitions } from "./catalog.ts";
 import { originAt } from "./change-events.ts";
 import { Deletes } from "./deletes.ts";
 import { hasSeen, readOffset, shortXid } from "./offsets.ts";
-import { parseLsn, type Tuple } from "./pgoutput.ts";
+import { type Message, parseLsn, type Tuple } from "./pgoutput.ts";
 import { isLockTimeout, sqlStateOf } from "./session.ts";
 import {
   beginSnapshot,
@@ -38,7 +38,11 @@ interface Chunk {
   /** What the snapshot has seen committed before this LSN. */
   readonly walEnd: bigint;
   readonly sees: (xid: number) => boolean;
+  /** When its transaction began, by the server's clock. */
+  readonly micros: bigint;
 }
+
+export type NextTransaction = Pick<Extract<Message, { tag: "begin" }>, "xid" | "commitMicros">;
 
 const oidsIn = (field: unknown): number[] =>
   String(field ?? "")
@@ -112,6 +116,8 @@ export class Backfill implements AsyncDisposable {
   /** Set when all rows have been emitted, and the search for stale keys begins. */
   #deletes: Deletes | null = null;
   #isRead = false;
+  /** The time of the last rows that were emitted. */
+  #micros = 0n;
   /** The name of the table in progress, once it has been found. */
   #name = "";
   /** To be added to every offset. */
@@ -193,7 +199,8 @@ export class Backfill implements AsyncDisposable {
       this.#abandon("stale rows cannot be told from those whose events were refused.");
       return [];
     }
-    this.#deletes ??= new Deletes(this.#capture, this.#query!.target.format, this.#mark!);
+    const origin = originAt(null, "incremental", this.#micros);
+    this.#deletes ??= new Deletes(this.#capture, this.#query!.target.format, this.#mark!, origin);
     const records = await this.#deletes.next();
     if (records !== null) return records;
     this.#deletes.settleFlags();
@@ -268,9 +275,10 @@ export class Backfill implements AsyncDisposable {
   async #read(query: TableQuery): Promise<Chunk | null> {
     const { session, options } = this.#capture;
     const { table, definition } = query.target;
-    const [now] = await session.query<{ snapshot: string; walEnd: string; oid: number | null }>(
+    type Now = { snapshot: string; walEnd: string; oid: number | null; micros: string };
+    const [now] = await session.query<Now>(
       `SELECT txid_current_snapshot()::text AS snapshot, pg_current_wal_insert_lsn() AS "walEnd",
-         to_regclass($1)::oid AS oid`,
+         to_regclass($1)::oid AS oid, (extract(epoch FROM now()) * 1e6)::int8::text AS micros`,
       [sqlName(table)],
     );
     const sees = (xid: number): boolean => hasSeen(now!.snapshot, xid);
@@ -285,21 +293,24 @@ export class Backfill implements AsyncDisposable {
     const size = options["snapshot.fetch.size"];
     const rows = await session.tuples(`${statement} LIMIT ${size}`, values);
     const key = rows.length < size ? null : keyOf(rows.at(-1)!);
-    return { query, rows, key, walEnd: parseLsn(now!.walEnd), sees };
+    return { query, rows, key, walEnd: parseLsn(now!.walEnd), sees, micros: BigInt(now!.micros) };
   }
 
   /**
-   * Call it between transactions, with the id of the next one if that has arrived. Returns the events of a
+   * Call it between transactions, with the next one if that has arrived. Returns the events of a
    * chunk that belongs here, or else null.
    */
-  take(lsn: bigint, nextXid: number | null): SourceRecord[] | null {
+  take(lsn: bigint, next: NextTransaction | null): SourceRecord[] | null {
     const chunk = this.#chunk;
+    const nextXid = next?.xid ?? null;
     if (chunk !== null && lsn < chunk.walEnd && (nextXid === null || chunk.sees(nextXid))) return null;
     if (nextXid !== null && this.#queue.length > 0) this.#emitted.add(nextXid);
     if (chunk === null) return null;
     const { table, format } = chunk.query.target;
     if (chunk.rows.length > 0) this.#capture.known.admit(format, null);
-    const origin = originAt(lsn, "incremental");
+    // To a consumer that goes by timestamps, the rows must not look newer than the changes after them.
+    this.#micros = next !== null && next.commitMicros < chunk.micros ? next.commitMicros : chunk.micros;
+    const origin = originAt(lsn, "incremental", this.#micros);
     const events = chunk.rows.map((row) => this.#capture.events.read(format, row, origin));
     const topic = this.#mark && events[0]?.topic && this.#capture.written?.topicOf(events[0]);
     if (topic && topic !== this.#mark!.topic) this.#skipDeletes("its rows are routed to several topics");

@@ -244,9 +244,8 @@ export class Capture {
       definition.columns.flatMap((column) => {
         const names = columnNames(lineageOf(table, tables), column.name);
         if (column.isGenerated && !relation.columns.includes(column) && this.#rules.isCaptured(names)) {
-          this.warn(
-            `${names[0]} is not captured, because the publication does not send this generated column.`,
-          );
+          const remedy = "From version 18 on, set publish_generated_columns = stored on the publication.";
+          this.warn(`${names[0]} is not captured, because this generated column is not sent. ${remedy}`);
         }
         return names;
       }),

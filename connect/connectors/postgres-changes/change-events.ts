@@ -71,9 +71,10 @@ const transactionSchema: Schema = {
 };
 
 /** For an event that no change of the stream has caused. */
-export function originAt(lsn: bigint | null, snapshot: Origin["snapshot"] = "true"): Origin {
+export function originAt(lsn: bigint | null, snapshot: Origin["snapshot"] = "true", micros?: bigint): Origin {
   const nowMs = Date.now();
-  return { snapshot, lsn, previousLsn: null, xid: null, commitMicros: BigInt(nowMs) * 1_000n, nowMs };
+  const commitMicros = micros ?? BigInt(nowMs) * 1_000n;
+  return { snapshot, lsn, previousLsn: null, xid: null, commitMicros, nowMs };
 }
 
 function envelopeSchema(topic: string, row: Schema): Schema {

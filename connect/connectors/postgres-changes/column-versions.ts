@@ -29,7 +29,8 @@ export const fingerprintsOfNames = (names: readonly string[]): Fingerprints =>
 export function changeOf(column: ColumnVersion, before: Fingerprints, isRewritten: boolean): string | null {
   const old = before[column.number]?.split(" ");
   if (old === undefined) {
-    if (column.isFilled || isRewritten) return "was added with a value for each row";
+    if (column.isFilled) return "was added with a value for each row";
+    if (isRewritten) return "was added, and a rewrite of the table may have filled it";
     const isReused = Object.values(before).some((each) => each.startsWith(short(column.name)));
     return isReused ? "has the name of a dropped one" : null;
   }

@@ -1,7 +1,7 @@
 // Turns the stale keys of a table's topic into delete events, if it is certain that they are the table's.
 import type { SourceRecord } from "../../connector.ts";
 import type { Capture } from "./capture.ts";
-import { type Origin, originAt } from "./change-events.ts";
+import type { Origin } from "./change-events.ts";
 import { type Mark, StaleKeys, startOf } from "./stale-keys.ts";
 import { backfillFlag, flagId } from "./table-flags.ts";
 import { type TableFormat, topicNameOf } from "./table-format.ts";
@@ -14,10 +14,10 @@ export class Deletes implements AsyncDisposable {
   readonly #capture: Capture;
   readonly #format: TableFormat;
   readonly #mark: Mark;
-  readonly #origin: Origin | null;
+  readonly #origin: Origin;
   readonly #keys: StaleKeys;
 
-  constructor(capture: Capture, format: TableFormat, mark: Mark, origin: Origin | null = null) {
+  constructor(capture: Capture, format: TableFormat, mark: Mark, origin: Origin) {
     const start = startOf(mark, capture.known.sweptOf(fullName(format.target)));
     this.#capture = capture;
     this.#format = format;
@@ -68,8 +68,7 @@ export class Deletes implements AsyncDisposable {
         "ones. Run the repair once your consumers have caught up.";
       flags.raise(backfillFlag(flags, name, false, problem));
     }
-    const origin = this.#origin ?? originAt(null, "incremental");
-    return done ? null : keys.flatMap((key) => this.#capture.events.remove(this.#format, key, origin));
+    return done ? null : keys.flatMap((key) => this.#capture.events.remove(this.#format, key, this.#origin));
   }
 
   /** Call it after the last records. */

@@ -62,6 +62,8 @@ export interface Findings {
   readonly withMissedEvents: Table[];
   /** Tables that have another name now, by the former one, which no table has taken. */
   readonly renamed: Map<string, Table>;
+  /** The names of dropped tables that have records. */
+  readonly dropped: string[];
 }
 
 interface State {
@@ -410,7 +412,12 @@ export class KnownTables {
   /** Call it when the stream has reached the survey's LSN. */
   review(survey: Survey, selection: TableSelection, isMaintained: boolean): Findings {
     const state = this.#state;
-    const findings: Findings = { withUnsentChanges: [], withMissedEvents: [], renamed: new Map() };
+    const findings: Findings = {
+      withUnsentChanges: [],
+      withMissedEvents: [],
+      renamed: new Map(),
+      dropped: [],
+    };
     const known = new Set(Object.values(state.tables).flatMap(({ members }) => members));
     const knownParents = new Set([...known].map((oid) => survey.tables.get(oid)?.parent));
     const isBornPublished = ({ table, target, publishedAs }: CapturedTable): boolean =>
@@ -463,6 +470,7 @@ export class KnownTables {
       const table = survey.tables.get(entry.oid);
       if (table && fullName(table) !== name && entry.shape && entry.members.length > 0)
         findings.renamed.set(name, table);
+      if (!table && entry.shape && entry.members.length > 0) findings.dropped.push(name);
       const isEmptied = table?.isPartitioned && fullName(table) === name && selection.isSelected(table);
       if (isEmptied) this.#noteLeft(name, entry, []);
       // If the table is captured again later, a snapshot cannot show which rows were deleted in between.

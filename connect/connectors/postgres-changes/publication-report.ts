@@ -139,7 +139,7 @@ export function requireIncluded(capture: Capture, survey: Survey): void {
 
 export function reportFindings(
   capture: Capture,
-  { withUnsentChanges, withMissedEvents, renamed }: Findings,
+  { withUnsentChanges, withMissedEvents, renamed, dropped }: Findings,
 ): void {
   const { flags, known, selection, warn } = capture;
   const option = "replica.identity.autoset.values";
@@ -149,10 +149,9 @@ export function reportFindings(
       `The updates and deletes of ${name} are not captured, because it has no usable replica identity. ` +
       "Add a primary key or, if you need only its inserts, add it to accept.stale.rows.";
     // PostgreSQL cannot publish a virtual generated column, which REPLICA IDENTITY FULL would require.
-    const repair = table.generated !== "v" && {
-      repair: flags.command("set", `${option}+=${patternOf(name)}:FULL`),
-    };
-    return known.isAccepted(name, "") ? [] : [[name, { problem, ...repair }] as const];
+    const set = table.generated === "v" ? `accept.stale.rows+=${name}` : `${option}+=${patternOf(name)}:FULL`;
+    const repair = flags.command("set", set);
+    return known.isAccepted(name, "") ? [] : [[name, { problem, repair }] as const];
   });
   setFlags(flags, "no-identity", new Map(unsent));
   for (const [name, table] of renamed) {
@@ -167,6 +166,7 @@ export function reportFindings(
         ...repair,
       });
   }
+  for (const name of dropped) warn(`${name} has been dropped. Its topic and its copies keep their rows.`);
   for (const table of withMissedEvents) {
     const name = fullName(table);
     const problem =

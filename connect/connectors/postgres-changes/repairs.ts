@@ -54,7 +54,7 @@ export class Repairs {
       : isStale
         ? " The repair deletes those rows downstream. To keep them, dismiss this flag. To decide once and " +
           "for all, add the table to delete.stale.rows or accept.stale.rows."
-        : "";
+        : " If the migration has changed no value, as when it only widened a type, dismiss this flag.";
     const { repair, ...flag } = backfillFlag(
       flags,
       name,

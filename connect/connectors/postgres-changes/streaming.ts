@@ -1,7 +1,7 @@
 // Streams the slot's transactions as change events, each with the offset that follows it.
 import type { SourceContext, SourceOffset, SourceRecord } from "../../connector.ts";
 import { retriable } from "../../errors.ts";
-import type { Backfill } from "./backfill.ts";
+import type { Backfill, NextTransaction } from "./backfill.ts";
 import type { Capture } from "./capture.ts";
 import type { Origin } from "./change-events.ts";
 import { type ChangeOptions, heartbeatMs } from "./change-options.ts";
@@ -30,6 +30,8 @@ class ChangeReader {
   readonly #repairs: Repairs;
   /** The tables of a truncate whose events are yet to be emitted. */
   #truncated: { readonly formats: readonly TableFormat[]; readonly origin: Origin } | null = null;
+  /** Where the last chunk ends in the records: 0 once it has been yielded, and null once it is written. */
+  #chunkEnd: number | null = null;
   readonly #relations = new Map<number, Relation>();
   /** Null for a table that is not captured. */
   readonly #formats = new Map<number, TableFormat | null>();
@@ -48,11 +50,23 @@ class ChangeReader {
     return { ...this.#progress.offset, ...this.#backfill.fields, known_tables: this.#capture.known.text };
   }
 
-  #addBackfill(records: SourceRecord[], nextXid: number | null): void {
-    const events = this.#backfill.take(this.#progress.lsn, nextXid);
+  #addBackfill(records: SourceRecord[], next: NextTransaction | null): void {
+    const events = this.#backfill.take(this.#progress.lsn, next);
     if (events === null) return;
     for (const event of events) records.push(event);
-    records.push({ offset: this.offset });
+    this.#chunkEnd = records.push({ offset: this.offset });
+  }
+
+  /** Yields what `read` has appended. Other tables' changes must not overtake those behind a chunk. */
+  async *emit(records: readonly SourceRecord[]): AsyncGenerator<readonly SourceRecord[]> {
+    const end = this.#chunkEnd ?? 0;
+    if (end > 0) yield records.slice(0, end);
+    const rest = end > 0 ? records.slice(end) : records;
+    const followsChunk = this.#chunkEnd !== null;
+    const hasChanges = followsChunk && rest.some(({ value }) => value !== undefined);
+    this.#chunkEnd = followsChunk && !hasChanges ? 0 : null;
+    if (hasChanges) await this.#capture.written?.drain();
+    if (rest.length > 0) yield rest;
   }
 
   /**
@@ -69,7 +83,7 @@ class ChangeReader {
     for (const [at, message] of messages.entries()) {
       if (untilLsn !== null && progress.hasPassed(untilLsn, message)) return messages.slice(at);
       if (message.tag === "begin") {
-        this.#addBackfill(records, message.xid);
+        this.#addBackfill(records, message);
         progress.begin(message);
       } else if (message.tag === "relation") {
         this.#relations.set(message.relation.oid, message.relation);
@@ -228,7 +242,7 @@ export async function* streamChanges(
     try {
       messages = await reader.read(messages, records, surveys[0]?.lsn ?? null);
     } finally {
-      if (records.length > 0) yield records;
+      yield* reader.emit(records);
     }
     yield* reader.finishTruncate();
     if (messages.length > 0 && !progress.isInTransaction) {

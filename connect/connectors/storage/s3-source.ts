@@ -151,7 +151,9 @@ function lineValue({ text: line, isValid }: Line, isJson: boolean): unknown {
 /** One flag stands for all objects with the same kind of problem, and the warnings name each of them. */
 function flagUnread({ warn, flags }: Context, kind: string, problem: string): void {
   warn(problem);
-  flags.raise({ id: `unread-objects:${kind}`, problem });
+  const advice = "If you correct a setting instead, reset the offsets, which reads all objects again.";
+  const isOfSettings = kind === "topic" || kind === "invalid";
+  flags.raise({ id: `unread-objects:${kind}`, problem: isOfSettings ? `${problem} ${advice}` : problem });
 }
 
 /** Yields the rest of the object in `offset.reading`, and returns the offset after it. */

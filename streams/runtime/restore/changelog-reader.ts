@@ -14,7 +14,7 @@ import type { ChangelogRecord, Lease, StoreReplica } from "./task-state.ts";
 export type { ReaderDeps };
 
 /** All tasks restore at once, each with its own consumer, so a consumer buffers little. */
-const buffers = { partitionBytes: 256 * 1024, prefetchBytes: 1024 * 1024 };
+const prefetchBytes = 4 * 1024 * 1024;
 
 export interface RestoreCalls {
   readonly committedEndOf: CommittedEndOf;
@@ -146,7 +146,7 @@ export async function followChangelogs(
 /** Aborted changes are never state, not even for an application that has switched to `atLeastOnce`. */
 function changelogConsumer({ env, connection }: ReaderDeps, signal: AbortSignal): ConsumerClient {
   const reading = { isolation: "readCommitted", offsetReset: "error" } as const;
-  return new ConsumerClient(env, { ...connection, ...buffers, ...reading, signal });
+  return new ConsumerClient(env, { ...connection, ...reading, prefetchBytes, signal });
 }
 
 async function repeatIfPositionLost<T>({ env }: ReaderDeps, read: () => Promise<T>): Promise<T> {

@@ -59,6 +59,29 @@ it.each(["atLeastOnce", "exactlyOnce"] as const)(
   },
 );
 
+it("finds new customers after an update that is dated ahead", async () => {
+  const fixture = await open();
+  const { world } = fixture.brokers;
+  const keys = Array.from({ length: 10 }, (_, at) => `k${at}`);
+  const timestamp = fixture.brokers.env.clock.wallMs() + 600_000;
+  const ahead = (key: string) => ({ key, value: "a", timestamp });
+  await fixture.send([ahead("c"), ahead("d"), ahead("e"), ahead("f")], customers);
+  const found: unknown[] = [];
+  await fixture.start("a", (app) =>
+    app
+      .stream(input)
+      .leftJoin(homesOf(app), { name: "home", join: (_order, city) => city ?? "none" })
+      .forEach((city) => void found.push(city)),
+  );
+  await world.runFor(2_000);
+  for (const key of keys) {
+    await fixture.send([{ key, value: "a" }], customers);
+    await fixture.send([{ key }]);
+    await fixture.until(() => found.length > keys.indexOf(key));
+  }
+  expect(found).toEqual(keys.map(() => "Oslo"));
+});
+
 it("stays in order with a merged stream that feeds its table, and warns that this is slow", async () => {
   const fixture = await open();
   const steps = Array.from({ length: 1_100 }, (_, at) => at);

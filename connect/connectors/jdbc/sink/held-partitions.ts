@@ -1,7 +1,8 @@
 // Partitions whose next record cannot be written until someone changes its table. Each is paused at that
 // record and retried, while the others continue. Its earlier records are written first, because they may
 // need the table as it is, for example a column under its old name.
-import type { Flag, Flags } from "../../../flags.ts";
+import type { SinkContext } from "../../../connector.ts";
+import type { Flag } from "../../../flags.ts";
 import type { SinkRecord } from "../../../record.ts";
 import { partitionQueue } from "./held-rows.ts";
 import { kinds, TableProblem } from "./table-problem.ts";
@@ -58,7 +59,7 @@ export class HeldPartitions {
   }
 
   /** Retries the partitions for at most a fifth of the time, and updates the flags. */
-  async tick(apply: Apply, flags: Flags): Promise<void> {
+  async tick(apply: Apply, { flags, subscribes }: SinkContext): Promise<void> {
     const startMs = performance.now();
     for (const [key, held] of startMs < this.#retryAtMs ? [] : [...this.#held]) {
       this.#held.delete(key);
@@ -71,7 +72,8 @@ export class HeldPartitions {
     const current = new Map(this.#held.values().map(({ flag }) => [flag.id, flag]));
     for (const id of flags.ids) {
       const [kind, topic = ""] = id.split(":");
-      if (kinds.some((own) => own === kind) && this.#tried.has(topic) && !current.has(id)) flags.clear(id);
+      if (current.has(id) || !kinds.some((own) => own === kind)) continue;
+      if (this.#tried.has(topic) || subscribes?.(topic) === false) flags.clear(id);
     }
     this.#tried.clear();
     for (const flag of current.values()) flags.raise(flag);

@@ -165,6 +165,10 @@ function inWorker(sink: SinkFixture): void {
     await sink.db.sql((await worker.flags("copy"))[0]!.repair);
     await expect.poll(() => sink.rows(), soon).toEqual(["1|null", "2|2", "3|null"]);
     await expect.poll(() => worker.flags("copy"), soon).toEqual([]);
+    await send("u", { unknown: 1 });
+    await expect.poll(() => worker.flags("copy"), soon).toHaveLength(1);
+    await worker.request("PATCH", "/connectors/copy/config", { topics: "t" });
+    await expect.poll(() => worker.flags("copy"), soon).toEqual([]);
   });
 }
 

@@ -113,7 +113,7 @@ export class JdbcSinkWriter implements SinkWriter {
 
   async tick(): Promise<void> {
     if (this.#held.reason !== null && performance.now() >= this.#retryAtMs) await this.#retryRows();
-    await this.#partitions.tick((due) => this.#apply(due, null), this.#context.flags);
+    await this.#partitions.tick((due) => this.#apply(due, null), this.#context);
     const paused = this.#partitions.isEmpty ? null : "holding back the partitions of a flagged table";
     this.#context.stalled(this.#held.reason ?? paused);
   }
