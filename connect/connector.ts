@@ -195,8 +195,6 @@ export interface SinkContext<Options = unknown> extends ConnectorContext<Options
    * one. Rejects unless `errors.tolerance` is `all`.
    */
   readonly reject: (record: SinkRecord, reason: string) => Promise<void>;
-  /** For a flag's `set`: how to stop reading a topic. Null if it is the only one. */
-  readonly without?: (topic: string) => readonly [option: string, value: string] | null;
   /** Whether `topics` or `topics.regex` includes the topic. */
   readonly subscribes?: (topic: string) => boolean;
   /** True with `errors.tolerance=all`. */

@@ -47,8 +47,6 @@ interface SourceSettings {
 
 export interface FrameworkSettings extends SinkSettings, SourceSettings {
   readonly tasksMax: number | "auto";
-  /** As it was given. */
-  readonly topicsRegex: string;
   readonly toleratesErrors: boolean;
   /** True if `errors.tolerance=none` is set, rather than the default. */
   readonly failsOnBadRecords: boolean;
@@ -276,7 +274,6 @@ export function readFrameworkSettings(
   const toleratesErrors = values["errors.tolerance"] === "all";
   const settings: FrameworkSettings = {
     tasksMax: readTasksMax(values["tasks.max"], report),
-    topicsRegex: config["topics.regex"]?.trim() ?? "",
     toleratesErrors,
     failsOnBadRecords: !toleratesErrors && config["errors.tolerance"] !== undefined,
     retryTimeoutMs: values["errors.retry.timeout"],

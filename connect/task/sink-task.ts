@@ -196,11 +196,6 @@ export class SinkTask implements RunningTask {
       task,
       stalled: (reason) => this.#stalls.set("connector", reason),
       reject: (record, reason) => this.#reject(record, reason),
-      without: (topic) => {
-        const { topics, topicsRegex } = this.#task.settings;
-        if ("test" in topics) return ["topics.regex", `(?!\\Q${topic}\\E$)(?:${topicsRegex})`];
-        return topics.length > 1 ? ["topics", topics.filter((each) => each !== topic).join()] : null;
-      },
       subscribes: (topic) => {
         const { topics } = this.#task.settings;
         return "test" in topics ? topics.test(topic) : topics.includes(topic);

@@ -204,7 +204,11 @@ export class Backfill implements AsyncDisposable {
     const records = await this.#deletes.next();
     if (records !== null) return records;
     this.#deletes.settleFlags();
+    // In several partitions, the rows could overtake the deletes, so the flag leaves the moment to a person.
+    const readsAgain = this.#deletes.hasFormerKeys && this.#mark!.offsets.length === 1;
+    const oid = this.#queue[0]!;
     this.#nextTable();
+    if (readsAgain) this.add(oid, false);
     return [];
   }
 

@@ -11,6 +11,8 @@ const lostKeys = "retention has removed its oldest records; a compacted topic wo
 const unreadRows = "no snapshot has put its first rows into the topic";
 
 export class Deletes implements AsyncDisposable {
+  /** True once it has deleted a key that a consumer may take for one of another form that is still in use. */
+  hasFormerKeys = false;
   readonly #capture: Capture;
   readonly #format: TableFormat;
   readonly #mark: Mark;
@@ -59,8 +61,8 @@ export class Deletes implements AsyncDisposable {
   async next(): Promise<SourceRecord[] | null> {
     const { done, value: keys } = await this.#keys.pages.next();
     const { form } = this.#keys;
-    if (!done && form !== null && keys.some((key) => key.form !== form)) {
-      // Those deletes and the rows under their new keys are in different partitions, so they have no order.
+    this.hasFormerKeys ||= !done && form !== null && keys.some((key) => key.form !== form);
+    if (this.hasFormerKeys) {
       const { flags } = this.#capture;
       const name = fullName(this.#format.target);
       const problem =

@@ -151,6 +151,17 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     expect(await shop.flags()).toEqual([]);
   });
 
+  it("emits the rows again after the deletes of a former key, if the topic keeps their order", async () => {
+    await using shop = await capture({ "topic.creation.default.partitions": 1 });
+    await shop.sql("ALTER TABLE t ALTER id TYPE text");
+    await shop.repair(stale);
+    await expect.poll(shop.flags).toEqual([]);
+    const events = (await recordsOf(cluster, shop.topic)).flatMap(
+      ({ value }) => JSON.parse(String(value))?.op ?? [],
+    );
+    expect(events.slice(-6).join("")).toBe("dddrrr");
+  });
+
   it("of other flags deletes nothing, and a reset clears them all", async () => {
     await using shop = await capture({ "backfill.auto.max.rows": 0 });
     await shop.sql(`${reload}; ALTER TABLE t ADD tier int DEFAULT 1`);
@@ -302,7 +313,7 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     await expect.poll(shop.flags).toEqual([]);
   });
 
-  it("takes a scratch table without a key out of a sink", async () => {
+  it("lets a sink skip a table until it has a key", async () => {
     await using shop = await capture();
     await using copy = await server.createDatabase();
     const name = `${shop.name}-copy`;
@@ -320,11 +331,13 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
       ...options,
       ...unwrap,
     });
-    await shop.sql("CREATE TABLE scratch AS TABLE t");
+    await shop.sql("CREATE TABLE scratch AS TABLE t; GRANT SELECT ON scratch TO reader");
     await expect.poll(() => worker.flags(name)).toHaveLength(1);
     await runRepair(worker, (await worker.flags(name))[0]!.repair);
     await shop.sql("INSERT INTO t VALUES (4)");
     await expect.poll(() => copy.sql("TABLE t")).toHaveLength(4);
+    await shop.sql("INSERT INTO scratch VALUES (5); ALTER TABLE scratch ADD PRIMARY KEY (id)");
+    await expect.poll(() => copy.sql("TABLE t")).toHaveLength(5);
     await expect.poll(() => worker.flags(name)).toEqual([]);
     await worker.request("DELETE", `/connectors/${name}`);
   });

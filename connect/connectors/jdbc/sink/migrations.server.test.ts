@@ -109,6 +109,19 @@ function onServers(sink: SinkFixture): void {
     expect(await sink.rows()).toEqual(["1|0.123456789012"]);
   });
 
+  it("widens a date, and holds back only the table whose key has become text", async () => {
+    await using open = await sink.open({ ...copying, "auto.evolve": true });
+    for (const table of ["t", "u"]) {
+      await sink.db.sql(`CREATE TABLE ${table} (id INT PRIMARY KEY, at DATE)`);
+      if (sink.kind.dialect === "postgresql") await sink.db.sql(`ALTER TABLE ${table} OWNER TO writer`);
+    }
+    const timed = event("c", { id: 1 }, { at: "2026-01-01T12:30:00" }, "u");
+    await open.writer.write(recordsOf([event("c", { id: "a-1" }, {}), timed]));
+    expect(await sink.rows("SELECT EXTRACT(HOUR FROM at) FROM u")).toEqual(["12"]);
+    await repair(sink, open);
+    expect([await sink.rows("SELECT id FROM t"), open.rejected]).toEqual([["a-1"], {}]);
+  });
+
   it("flags numbers that look like seconds, and names a unit for that table only", async () => {
     await sink.db.sql("CREATE TABLE t (at TIMESTAMP(3) NULL); CREATE TABLE u (at TIMESTAMP(3) NULL)");
     const records = [{ value: { at: 1_798_700_000 } }, { topic: "u", value: { at: 1_798_700_000_000 } }];

@@ -158,7 +158,7 @@ function keyOf(record: SinkRecord, row: Map<string, Data>, settings: SinkSetting
 
 const keyError = (record: SinkRecord, message: string): Error =>
   isCaptured(record)
-    ? new TableProblem("unwritable", message, { record, maySkip: true })
+    ? new TableProblem("unwritable", message, { record, lacksKey: true })
     : new DataError(message);
 
 function recordKeyOf(record: SinkRecord, keyFields: readonly string[]): Map<string, Data> {

@@ -102,6 +102,7 @@ export const sinkOptions = {
     "always",
   ),
   "unwrap.change.events": flag("Apply Debezium change events to the table, rather than storing them.", false),
+  "skip.keyless.topics": list("Topics whose change events are skipped for as long as they lack the key.", []),
   "truncate.enabled": flag("Empty the table for a TRUNCATE event. If unset, the topic is flagged.", null),
   "unavailable.value.placeholder": text(
     "Debezium's marker for an unchanged TOAST value. Updates leave such a column alone.",

@@ -295,20 +295,24 @@ export class JdbcSinkWriter implements SinkWriter {
         else if (change.flag !== undefined) this.#context.flags.raise(change.flag);
         else if (change.warning !== undefined) this.#context.warn(change.warning);
       } catch (error) {
-        const isSkipped =
-          error instanceof TableProblem && error.details.maySkip && this.#context.skipsBadRecords;
-        if (error instanceof TableProblem && error.details.maySkip && !isSkipped) {
-          const set = this.#context.without?.(record.origin.topic);
-          const advice = set
-            ? ". Rows without that key cannot be written, so the repair leaves the topic out"
-            : "";
-          throw new TableProblem(error.kind, error.message + advice, { record, ...(set && { set }) });
-        }
-        if (!(error instanceof DataError || isSkipped)) throw error;
-        await this.#reject(record, error.message);
+        if (error instanceof TableProblem && error.details.lacksKey) await this.#skipKeyless(record, error);
+        else if (error instanceof DataError) await this.#reject(record, error.message);
+        else throw error;
       }
     }
     return changes;
+  }
+
+  /** Throws TableProblem unless the options let a change event without its key go. */
+  async #skipKeyless(record: SinkRecord, { kind, message }: TableProblem): Promise<void> {
+    const option = "skip.keyless.topics";
+    const { topic } = record.origin;
+    if (this.#settings[option].includes(topic))
+      return this.#context.warn(`Records of ${topic} are skipped: ${message}.`);
+    if (this.#context.skipsBadRecords) return await this.#reject(record, message);
+    const advice = "The repair skips such records, and the table is copied once its records have that key";
+    const set = [option, [...this.#settings[option], topic].join()] as const;
+    throw new TableProblem(kind, `${message}. ${advice}`, { record, set });
   }
 
   /** Encodes the changes of one table. Nothing is rejected because of an outdated description. */

@@ -7,8 +7,8 @@ export const kinds = ["missing-table", "missing-column", "narrow-column", "privi
 interface Details extends Pick<Flag, "set"> {
   readonly record?: SinkRecord;
   readonly column?: string;
-  /** True if `errors.tolerance=all` makes it a bad record instead. */
-  readonly maySkip?: boolean;
+  /** True if the record does not have the key that the options ask for. */
+  readonly lacksKey?: boolean;
   /** The statement that repairs the table. */
   readonly repair?: string | undefined;
 }

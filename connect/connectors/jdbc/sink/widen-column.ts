@@ -28,6 +28,7 @@ function widerTypes({ declared, type }: TargetColumn, { value, schema }: Data, d
   if (/^(varchar|character varying)\(/.test(declared))
     return isMysql ? ["varchar(255)", "varchar(768)", "longtext"] : ["text"];
   if (/^(real|float)$/.test(declared)) return [isMysql ? "double" : "double precision"];
+  if (declared === "date") return [isMysql ? "datetime(6)" : "timestamp"];
   return /^(time|timestamp|datetime)\b/.test(declared) ? [declared.replace(/^(\w+)(\(\d\))?/, "$1(6)")] : [];
 }
 
@@ -65,16 +66,18 @@ export async function widenColumn(
   warn: (message: string) => void,
 ): Promise<boolean> {
   const { dialect } = database;
-  const type = widerTypes(column, data, dialect).find((wider) => fits(columnTypeOf(dialect, wider)));
+  const holds = (name: string): boolean => fits(columnTypeOf(dialect, name));
+  const wider = widerTypes(column, data, dialect).find(holds);
   // As doubles, the existing floats would show other digits.
-  const mayEvolve = evolves && !type?.startsWith("double");
-  if (type === undefined || !(mayEvolve || isCaptured(record))) return false;
-  const repair = await alterStatement(database, table, column, type);
+  const mayEvolve = evolves && wider !== undefined && !wider.startsWith("double");
+  if (!mayEvolve && !isCaptured(record)) return false;
+  const type = wider ?? (dialect === "mysql" ? ["varchar(255)", "longtext"] : ["text"]).find(holds);
+  const repair = type && (await alterStatement(database, table, column, type));
   const isUnchanged = async (): Promise<boolean> =>
     (await describeTable(database, table.name))?.columns.some(
       ({ name, declared }) => name === column.name && declared === column.declared,
     ) === true;
-  let reason = "";
+  let reason = wider === undefined ? "; give it the source's type, or else text" : "";
   try {
     // Without the lock, a task could undo another's wider type, and round the values that it has written.
     const lock =
