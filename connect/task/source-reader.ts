@@ -32,6 +32,8 @@ import { writtenTopics } from "./written-topics.ts";
 const chunkMax = 1_000;
 /** The longest wait for the first record of a topic to be written. */
 const firstRecordMs = 1_000;
+/** The registry is asked about a refused schema this often, rather than for each of its records. */
+const refusalMs = 1_000;
 /** With exactly-once, records wait for the offset that covers them, up to these limits. */
 const held = { recordsMax: 50_000, bytesMax: 64 * 1024 * 1024, timeoutMs: 5_000 };
 /** A `read` may never end and yield nothing, so one that has lasted this long counts as recovered. */
@@ -64,6 +66,8 @@ export class SourceReader {
   /** Resolves when a stopping reader may end its connector. */
   readonly #reachedEnd = Promise.withResolvers<void>();
   readonly #notifications = new Set<Promise<void>>();
+  /** By the schema of the value. */
+  readonly #refusals = new WeakMap<object, { topic: string; untilMs: number; error: ConfigError }>();
   #listener: ((offset: SourceOffset) => unknown) | null = null;
   #onRefused: ((record: SourceRecord, reason: string) => boolean) | null = null;
   #running: Promise<void> = Promise.resolve();
@@ -272,6 +276,9 @@ export class SourceReader {
     const record = this.#path.fromSource(given);
     if (record === null) return null;
     const { rawKey } = given;
+    const refusal = record.valueSchema && this.#refusals.get(record.valueSchema);
+    if (refusal?.topic === record.topic && this.#deps.task.env.clock.monotonicMs() < refusal.untilMs)
+      throw refusal.error;
     const ready = this.#path.readyToWrite(record);
     return ready === undefined
       ? this.#path.write(record, rawKey)
@@ -288,6 +295,12 @@ export class SourceReader {
       for (let ready: Promise<void> | undefined = first; ready; ready = this.#path.readyToWrite(record)) {
         await this.#deps.schemas.wait(ready);
       }
+    } catch (error) {
+      const { topic, valueSchema } = record;
+      const untilMs = this.#deps.task.env.clock.monotonicMs() + refusalMs;
+      if (error instanceof ConfigError && valueSchema)
+        this.#refusals.set(valueSchema, { topic, untilMs, error });
+      throw error;
     } finally {
       this.#awaitsSchema = false;
     }

@@ -122,6 +122,22 @@ function onServers(sink: SinkFixture): void {
     expect([await sink.rows("SELECT id FROM t"), open.rejected]).toEqual([["a-1"], {}]);
   });
 
+  it("holds back a table until it loses a constraint that its source has lost", async () => {
+    await sink.db.sql("CREATE TABLE t (id INT PRIMARY KEY, CONSTRAINT small CHECK (id < 5))");
+    await using open = await sink.open(copying);
+    await open.writer.write(recordsOf([event("c", { id: 1 }, {}), event("c", { id: 9 }, {})]));
+    await open.writer.tick!();
+    expect([await sink.rows(), open.flags(), open.rejected]).toMatchObject([
+      ["1"],
+      [{ id: "unwritable:t" }],
+      {},
+    ]);
+    await sink.db.sql("ALTER TABLE t DROP CONSTRAINT small");
+    await expect
+      .poll(() => Promise.resolve(open.writer.tick!()).then(() => sink.rows()), soon)
+      .toEqual(["1", "9"]);
+  });
+
   it("flags numbers that look like seconds, and names a unit for that table only", async () => {
     await sink.db.sql("CREATE TABLE t (at TIMESTAMP(3) NULL); CREATE TABLE u (at TIMESTAMP(3) NULL)");
     const records = [{ value: { at: 1_798_700_000 } }, { topic: "u", value: { at: 1_798_700_000_000 } }];

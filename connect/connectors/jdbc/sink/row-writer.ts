@@ -210,7 +210,7 @@ export class RowWriter {
     throw new TableProblem("privilege", message, { record, repair });
   }
 
-  /** Tells a constraint that the row's source no longer has from a bad record. */
+  /** A captured row is not bad, because its source has accepted it. The table lags behind a migration. */
   async #blame(row: Row, { key }: RowFault, message: string): Promise<Error> {
     const {
       table,
@@ -230,7 +230,7 @@ export class RowWriter {
       (it) => !it.isNullable && (cells.has(it) ? cells.get(it) === null : !it.hasDefault && !it.isGenerated),
     );
     if (key !== undefined || column === undefined || !message.includes(column.name))
-      return new DataError(message);
+      return new TableProblem("unwritable", `${message}. Change the table to match its source`, { record });
     const repair = await alterStatement(this.database, table, column, null);
     return new TableProblem("narrow-column", message, { record, column: column.name, repair });
   }
