@@ -151,9 +151,7 @@ function lineValue({ text: line, isValid }: Line, isJson: boolean): unknown {
 /** One flag stands for all objects with the same kind of problem, and the warnings name each of them. */
 function flagUnread({ warn, flags }: Context, kind: string, problem: string): void {
   warn(problem);
-  const advice = "If you correct a setting instead, reset the offsets, which reads all objects again.";
-  const isOfSettings = kind === "topic" || kind === "invalid";
-  flags.raise({ id: `unread-objects:${kind}`, problem: isOfSettings ? `${problem} ${advice}` : problem });
+  flags.raise({ id: `unread-objects:${kind}`, problem });
 }
 
 /** Yields the rest of the object in `offset.reading`, and returns the offset after it. */
@@ -180,7 +178,7 @@ async function* readObject(
       flagUnread(
         context,
         "topic",
-        `${name} is not in a folder that can name a topic. Move it, or set topic.`,
+        `${name} is not in a folder that can name a topic. Move it, or set topic and reset the offsets.`,
       );
     yield [{ offset: finished }];
     return finished;
@@ -197,7 +195,8 @@ async function* readObject(
     } catch (error) {
       if (failure !== null) throw failure;
       const problem = `${name} is skipped after ${lines} lines: ${(error as Error).message}`;
-      flagUnread(context, "invalid", `${problem}. It is read from its start if you upload it again.`);
+      const remedy = "Upload it again or, if a setting is wrong, correct that and reset the offsets";
+      flagUnread(context, "invalid", `${problem}. ${remedy}.`);
     } finally {
       stream.destroy();
     }

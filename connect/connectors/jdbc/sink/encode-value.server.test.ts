@@ -32,11 +32,11 @@ function values(sink: SinkFixture): void {
       amount: 1.25,
     };
     const unclear = [
-      [{ day: 1_709_596_800 }, "day:seconds", 0],
-      [{ at: 1_709_640_000 }, "at:seconds", 1],
-      [{ at: 1_709_640_000_123_000 }, "at:microseconds", 0],
-      [{ clock: 45_000 }, "clock:milliseconds", 1],
-      [{ clock: 45_000_000_000 }, "clock:microseconds", 0],
+      [{ day: 1_709_596_800 }, "t.day:seconds", 0],
+      [{ at: 1_709_640_000 }, "t.at:seconds", 1],
+      [{ at: 1_709_640_000_123_000 }, "t.at:microseconds", 0],
+      [{ clock: 45_000 }, "t.clock:milliseconds", 1],
+      [{ clock: 45_000_000_000 }, "t.clock:microseconds", 0],
       [{ raw: "plain text" }, "utf8", 0],
       [{ raw: "00ff00ff00ff00ff" }, "base64", 1],
     ] as const;
