@@ -160,6 +160,7 @@ async function trySink(
     caughtUp: async () => ({ ageMs: 0, pausedTopics: [] }),
     originalValue: ({ value }: SinkRecord) => value,
     reject: async (record: SinkRecord, reason: string) => void rejected.push({ record, reason }),
+    skipsBadRecords: true,
   } as never;
   const writer: SinkWriter = (await definition.open?.(context)) ?? {
     write: (all) => definition.write!(all, context),
