@@ -104,13 +104,17 @@ describe("a backfill", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =>
   });
 
   it("dates its rows no later than the changes that follow them", async () => {
-    await using shop = await ChangeFixture.create(server, tables(30));
-    await using reader = shop.start(chunksOf(1), await started(shop, chunksOf(1)));
-    const records: SourceRecord[] = [];
-    for (let id = 0; id < 30; id++) {
-      await shop.db.sql(`INSERT INTO other VALUES (${id})`);
-      records.push(...(await reader.take(2)));
-    }
+    await using shop = await ChangeFixture.create(server, tables(1));
+    const option = "snapshot.select.statement.overrides";
+    const slow = { [option]: "public.t", [`${option}.public.t`]: "SELECT t.* FROM t, pg_sleep(0.5)" };
+    const options = { ...chunksOf(5), ...slow };
+    await using reader = shop.start(options, await started(shop, options));
+    // Some of the inserts commit while the chunk is being read.
+    let isRead = false;
+    const reading = reader.until(() => !("backfill" in reader.offset)).finally(() => (isRead = true));
+    for (let id = 0; !isRead && id < 1_000; id++) await shop.db.sql(`INSERT INTO other VALUES (${id})`);
+    const records = [...(await reading), ...(await reader.drain())];
+    expect(records.map(summary)).toContain("r t 1");
     const times = records.map(({ timestamp }) => Number(timestamp));
     expect(times).toEqual(times.toSorted((a, b) => a - b));
   });

@@ -38,7 +38,7 @@ interface Chunk {
   /** What the snapshot has seen committed before this LSN. */
   readonly walEnd: bigint;
   readonly sees: (xid: number) => boolean;
-  /** When its transaction began, by the server's clock. */
+  /** When its snapshot was taken, by the server's clock. */
   readonly micros: bigint;
 }
 
@@ -282,7 +282,7 @@ export class Backfill implements AsyncDisposable {
     type Now = { snapshot: string; walEnd: string; oid: number | null; micros: string };
     const [now] = await session.query<Now>(
       `SELECT txid_current_snapshot()::text AS snapshot, pg_current_wal_insert_lsn() AS "walEnd",
-         to_regclass($1)::oid AS oid, (extract(epoch FROM now()) * 1e6)::int8::text AS micros`,
+         to_regclass($1)::oid AS oid, (extract(epoch FROM clock_timestamp()) * 1e6)::int8::text AS micros`,
       [sqlName(table)],
     );
     const sees = (xid: number): boolean => hasSeen(now!.snapshot, xid);
