@@ -361,13 +361,14 @@ export class ConnectorsApi {
 
   dismissFlag = async ({ params, body }: ApiRequest): Promise<ApiResponse> => {
     const { state } = this.#deps.herder;
-    const { name, config } = requireEntry(this.#deps, params.name!);
+    const entry = requireEntry(this.#deps, params.name!);
+    const { name } = entry;
     const id = isObject(body) ? body.flag : undefined;
     if (typeof id !== "string") throw new ApiError(400, 'the body should be {"flag": "ID"}');
     const flag = (await state.flagsOf(name)).find((each) => each.id === id);
     if (flag === undefined) throw notFound(`Connector ${name} has no flag ${id}`);
     // The task would meet the same problem again, and take it for a new one.
-    if (flag.stops && !/^\s*false\s*$/i.test(config["errors.stop.on.flag"] ?? "false"))
+    if (flag.stops && this.#deps.herder.stopsOnFlag(entry))
       throw new ApiError(
         400,
         `The flag ${id} has stopped ${name}. Restart the connector, and then dismiss it`,

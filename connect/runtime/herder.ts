@@ -154,6 +154,10 @@ export class Herder {
     return (config && this.#settingsOf(config)?.type.connector.kind) ?? "unknown";
   }
 
+  stopsOnFlag({ config }: ConnectorEntry): boolean {
+    return this.#settingsOf(config)?.stopsOnFlag ?? false;
+  }
+
   owns(work: WorkName): boolean {
     return this.#running.has(unitOf(work));
   }

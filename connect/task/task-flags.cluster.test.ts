@@ -114,6 +114,11 @@ describe("with errors.stop.on.flag", () => {
     expect(await second.ids()).toEqual([gap.id]);
   });
 
+  it("the failure names the flag's own repair", async () => {
+    await using worker = await run(numbers({ end: 4 }, { ...gap, repair: "refill 2" }), config);
+    await expect.poll(() => worker.state(worker.name)).toMatch(/To repair it, run: refill 2\. To continue/);
+  });
+
   it("a flag is dismissed only after a restart, and stops the task again if it returns", async () => {
     let raisesAgain = false;
     const recurring = source({
