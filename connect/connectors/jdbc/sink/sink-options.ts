@@ -246,7 +246,9 @@ export function sinkSettings(
     tableOf: tableNaming(options),
     includes: fieldFilter(options),
     unitOf: (field, table = "") =>
-      units.get(`${table}.${field}`) ?? units.get(field) ?? units.get("*") ?? null,
+      units.size === 0
+        ? null
+        : (units.get(`${table}.${field}`) ?? units.get(field) ?? units.get("*") ?? null),
   };
   checkSettings(settings);
   return settings;
