@@ -26,6 +26,11 @@ export const limits = {
   tlsHandshakesPerTurn: 4,
   /** TLS handshakes in progress on the port for other nodes. */
   peerHandshakesMax: 256,
+  /**
+   * How long a node may be unreachable before its address is suspected. This covers a restart, and the 30 s
+   * for which Kubernetes' DNS caches an old address or a missing name.
+   */
+  staleAddressMsMax: 60_000,
   /** How often key and trust stores are compared with their files, at most. */
   tlsReloadCheckMs: 1000,
   /** Nested structs in a message; the deepest known one has 6. */

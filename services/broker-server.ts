@@ -233,6 +233,7 @@ export class BrokerServer implements MetadataFollower {
       nodeId: broker.nodeId,
       image: () => (metadata.isCurrent ? metadata.image : null),
       hasController: () => raft.leaderId() >= 0,
+      cannotPullFrom: (id) => this.replicas.cannotPullFrom(id),
       probe: (address) => connectionError(peers, address, timeoutMs),
       onChange: () => this.#lifecycle.sendHeartbeatSoon(),
     });

@@ -68,6 +68,9 @@ it("warns once a minute about a leader that it cannot reach, with the address an
     }
     return warnings.length;
   };
-  expect([await countAfter(4), await countAfter(50), await countAfter(20)]).toEqual([0, 1, 2]);
+  expect([await countAfter(4), client.isStalled]).toEqual([0, false]);
+  // Stale DNS can explain the first minute.
+  expect([await countAfter(50), client.isStalled]).toEqual([0, true]);
+  expect([await countAfter(50), await countAfter(20)]).toEqual([1, 2]);
   expect(warnings[0]).toMatch(/^ECONNREFUSED: .*broker 4 at wrong:9093.*ottla.peer.advertised.listener/);
 });

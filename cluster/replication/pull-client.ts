@@ -45,7 +45,7 @@ export interface PullClientHost {
 const acknowledgeBytes = limits.pullCreditBytesMin;
 
 /** Longer than it takes to replace a leader that has died. */
-const warnAfterMs = 5_000;
+const stalledAfterMs = 5_000;
 const warnEveryMs = 60_000;
 
 export class PullClient {
@@ -76,6 +76,7 @@ export class PullClient {
   #lastSentMs = 0;
   /** When to warn if the leader has still sent nothing; null while its stream works. */
   #warnAtMs: number | null = null;
+  #firstAttemptMs = 0;
   #lastFailure = "";
 
   constructor(host: PullClientHost, leaderId: number) {
@@ -92,6 +93,12 @@ export class PullClient {
 
   get isEmpty(): boolean {
     return this.#roles.size === 0;
+  }
+
+  /** True if partitions are waiting, and no attempt to open a stream has worked for a while. */
+  get isStalled(): boolean {
+    if (this.#warnAtMs === null || this.isEmpty) return false;
+    return this.#host.clock.monotonicMs() - this.#firstAttemptMs >= stalledAfterMs;
   }
 
   // ---- Partitions ----
@@ -159,7 +166,8 @@ export class PullClient {
   #open(): void {
     if (this.#isClosed || this.#stream !== null || this.#reconnectTimer !== null) return;
     if (this.#warnAtMs === null) {
-      this.#warnAtMs = this.#host.clock.monotonicMs() + warnAfterMs;
+      this.#firstAttemptMs = this.#host.clock.monotonicMs();
+      this.#warnAtMs = this.#firstAttemptMs + limits.staleAddressMsMax;
       this.#lastFailure = "it does not answer";
     }
     let stream: Stream;

@@ -39,6 +39,10 @@ export class PullStreams {
     return Math.max(0, ...[...this.#clients.values()].map((client) => client.lagMax));
   }
 
+  isStalled(leaderId: number): boolean {
+    return this.#clients.get(leaderId)?.isStalled ?? false;
+  }
+
   follow(role: FollowerRole): void {
     if (this.#isClosed) return;
     let client = this.#clients.get(role.leaderId);

@@ -134,6 +134,10 @@ export class ReplicaSet implements PartitionOwner {
     return this.#partitions.values();
   }
 
+  cannotPullFrom(leaderId: number): boolean {
+    return this.#streams.isStalled(leaderId);
+  }
+
   /** Where the logs of partitions without a leader end, for an unclean election among several replicas. */
   leaderlessLogs(): LogEnd[] {
     const ends: LogEnd[] = [];

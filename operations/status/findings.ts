@@ -223,7 +223,8 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
         "under-replicated",
         `No follower is in sync with broker ${id}, the leader, although broker ${laggingIn(led)} is up. ` +
           `Unless they are still catching up, they cannot reach broker ${id}, and their logs name the ` +
-          `address that they try. Check the network, and ottla.peer.advertised.listener of broker ${id}`,
+          "address that they try. If this lasts over a minute, check the network, and " +
+          `ottla.peer.advertised.listener of broker ${id}`,
       );
     }),
     ...state(behind, "under-replicated", `Wait until broker ${laggingIn(behind)} is up and has caught up`),

@@ -3,6 +3,7 @@
 //
 // A working pull stream is proof enough, so a healthy cluster is not probed. A broker is probed when it is
 // unfenced and when its stream falls silent, and from then on until it responds, whether it leads or not.
+import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
 import { Pace } from "../../cluster/machine/pace.ts";
@@ -34,6 +35,8 @@ interface PeerReachabilityOptions {
   image(): MetadataImage | null;
   /** Without one, nobody is fenced, so the image does not say which brokers are running. */
   hasController(): boolean;
+  /** Replication has its own connection, which can fail although probes succeed. */
+  cannotPullFrom(nodeId: number): boolean;
   /** Makes a new connection. Resolves with the error, or with null if the broker responded. */
   probe(address: PeerAddress): Promise<string | null>;
   onChange(): void;
@@ -43,6 +46,8 @@ interface PeerReachabilityOptions {
 interface Peer {
   readonly epoch: number;
   readonly address: PeerAddress;
+  /** Until then, DNS may still return an earlier address, or none. */
+  readonly settledAtMs: number;
   /** Null if no probe is needed. */
   probeAtMs: number | null;
   /** A probe is in flight, and nothing has been heard since it began. */
@@ -51,11 +56,13 @@ interface Peer {
   warnAtMs: number;
 }
 
-function textOf({ nodeId, host, port }: PeerAddress): string {
-  return (
-    `cannot connect to broker ${nodeId} at ${host}:${port}, which is running. Check the network, and set ` +
-    "that broker's ottla.peer.advertised.listener to an address that the others can reach"
-  );
+function textOf({ address: { nodeId, host, port }, settledAtMs }: Peer, nowMs: number): string {
+  const remedy =
+    nowMs < settledAtMs
+      ? "Wait a minute: after a start, DNS can take that long to return the new address"
+      : "Check the network, and set that broker's ottla.peer.advertised.listener to an address that the " +
+        "others can reach";
+  return `cannot connect to broker ${nodeId} at ${host}:${port}, which is running. ${remedy}`;
 }
 
 export class PeerReachability {
@@ -76,9 +83,12 @@ export class PeerReachability {
   }
 
   problems(): NodeProblem[] {
-    if (!this.#options.hasController()) return [];
-    const unreachable = this.unreachableIds.slice(0, problemsMax).map((id) => this.#peers.get(id)!);
-    return unreachable.map(({ address }) => ({ kind: "peer-unreachable", text: `it ${textOf(address)}` }));
+    const { clock, hasController, cannotPullFrom } = this.#options;
+    if (!hasController()) return [];
+    return [...this.#peers]
+      .filter(([id, { failures }]) => failures >= failuresMin || cannotPullFrom(id))
+      .slice(0, problemsMax)
+      .map(([, peer]) => ({ kind: "peer-unreachable", text: `it ${textOf(peer, clock.monotonicMs())}` }));
   }
 
   /** Returns a caller whose pull streams count as evidence. */
@@ -129,6 +139,7 @@ export class PeerReachability {
       this.#peers.set(id, {
         epoch,
         address,
+        settledAtMs: nowMs + limits.staleAddressMsMax,
         probeAtMs: nowMs + silenceMs,
         probe: null,
         failures: 0,
@@ -160,7 +171,7 @@ export class PeerReachability {
     if (wasReachable) onChange();
     if (nowMs < peer.warnAtMs || !this.#options.hasController()) return;
     peer.warnAtMs = nowMs + warnEveryMs;
-    log.warn({ broker: id, error }, textOf(peer.address));
+    log[nowMs < peer.settledAtMs ? "info" : "warn"]({ broker: id, error }, textOf(peer, nowMs));
   }
 
   #markReachable(id: number, peer: Peer, probeAtMs: number | null): void {

@@ -96,7 +96,8 @@ export class PeerCredentials extends ChannelCredentials {
         return { socket: node, secure: true };
       });
     } catch (error) {
-      report(error as Error);
+      // The channel destroys its sockets when this node closes it.
+      if (socket.errored?.name !== "AbortError") report(error as Error);
       throw error;
     }
   }

@@ -96,6 +96,23 @@ describe("a leader that its followers cannot connect to", () => {
     expect(cluster.node(others[0]!).running!.problems.warnings().join()).toContain(text);
   });
 
+  it("is a problem at once after a restart, but its address is suspected only after a minute", async () => {
+    const { cluster, sick, others, firewall } = await fixture("broker");
+    const problems = (): string => cluster.node(others[0]!).running!.problems.warnings().join();
+    const advice = /advertised\.listener|address in controller\.quorum\.voters/;
+    cluster.node(sick).crash({ kind: "process" });
+    firewall("drop");
+    await cluster.world.runFor(10_000);
+    cluster.node(sick).start();
+    await cluster.world.runFor(35_000);
+    expect(problems()).toContain(`cannot connect to broker ${sick}`);
+    expect(problems() + logOf(cluster)).not.toMatch(advice);
+    expect(logOf(cluster)).not.toMatch(/warn.*cannot connect/i);
+    await cluster.world.runFor(45_000);
+    expect(problems()).toMatch(advice);
+    expect(logOf(cluster)).toMatch(/warn.*cannot connect.*advertised\.listener/i);
+  });
+
   it("hands over as a dedicated controller that only the other voters can connect to", async () => {
     const cluster = await VirtualBrokers.start(4, (id) =>
       id <= 3 ? { "process.roles": "controller", listeners: null } : {},

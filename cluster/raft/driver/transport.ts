@@ -79,20 +79,21 @@ export class RaftTransport {
         onMessage: (message) => this.received(message, message.echo),
         onBroken: () => this.options.onBroken(id),
         onRefused: () => this.options.onRefused(id),
-        onUnreachable: (failures) => this.warnUnreachable(id, failures),
+        onUnreachable: (failures, isLasting) => this.logUnreachable(id, failures, isLasting),
         onTimelineEvent: (kind) => this.options.onTimelineEvent({ kind, peer: id }),
       });
       this.links.set(id, link);
     }
   }
 
-  private warnUnreachable(id: number, failures: ReadonlyMap<string, string>): void {
+  private logUnreachable(id: number, failures: ReadonlyMap<string, string>, isLasting: boolean): void {
     if (!this.options.isNeeded(id)) return;
-    this.options.log.warn(
-      { controller: id, errors: Object.fromEntries(failures) },
-      `cannot connect to controller ${id} at ${[...failures.keys()].join(" or ")}. If it is running, check ` +
-        "the network and its address in controller.quorum.voters",
-    );
+    const { log } = this.options;
+    const fields = { controller: id, errors: Object.fromEntries(failures) };
+    const text = `cannot connect to controller ${id} at ${[...failures.keys()].join(" or ")}`;
+    const remedy = "If it is running, check the network and its address in controller.quorum.voters";
+    if (isLasting) log.warn(fields, `${text}. ${remedy}`);
+    else log.info(fields, `${text}. Retrying`);
   }
 
   /** The address at which this voter responds, or else the one that is being tried. Null for other nodes. */

@@ -4,6 +4,7 @@
 // asks for an echo: with the first hello, and regularly while it sends. A voter may be known under several
 // addresses, of which some are out of date. After a stream on which nothing arrived, the next one is tried.
 import { Backoff } from "../../../base/backoff.ts";
+import { limits } from "../../../base/limits.ts";
 import type { Clock, Timer } from "../../../base/ports/clock.ts";
 import type { Random } from "../../../base/ports/random.ts";
 import { isRefusal } from "../../../proto/errors.ts";
@@ -41,8 +42,11 @@ interface VoterLinkOptions {
   onBroken(): void;
   /** The first refused connection after a stream that lasted. Called before `onBroken`. */
   onRefused(): void;
-  /** No stream has worked for a while. `failures`: the last error at each address, by host:port. */
-  onUnreachable(failures: ReadonlyMap<string, string>): void;
+  /**
+   * No stream has worked for a while. `failures`: the last error at each address, by host:port. `isLasting`:
+   * a restart and stale DNS no longer explain it.
+   */
+  onUnreachable(failures: ReadonlyMap<string, string>, isLasting: boolean): void;
   onTimelineEvent(kind: "peer-heard" | "peer-connection-lost"): void;
 }
 
@@ -64,7 +68,8 @@ export class VoterLink {
   private echoRequestedMs: number | null = null;
   /** The voter has sent an echo on the current stream. Older releases send none. */
   private echoes = false;
-  private warnAtMs: number;
+  private warnAtMs = 0;
+  private workedMs = 0;
   private timer: Timer | null = null;
   private awaitingReplySinceMs: number | null = null;
   private lastMessageMs = Number.NEGATIVE_INFINITY;
@@ -76,10 +81,10 @@ export class VoterLink {
 
   constructor(options: VoterLinkOptions) {
     this.options = options;
-    const { pauseMsMax, clock } = options;
+    const { pauseMsMax } = options;
     this.backoff = new Backoff({ baseMs: Math.min(20, pauseMsMax), maxMs: pauseMsMax }, options.random);
     this.address = options.addresses()[0]!;
-    this.warnAtMs = clock.monotonicMs() + warnAfterMs;
+    this.worked();
     this.open();
   }
 
@@ -193,7 +198,8 @@ export class VoterLink {
 
   private worked(): void {
     this.failures.clear();
-    this.warnAtMs = this.options.clock.monotonicMs() + warnAfterMs;
+    this.workedMs = this.options.clock.monotonicMs();
+    this.warnAtMs = this.workedMs + warnAfterMs;
   }
 
   /** Notes why the current address did not work, and moves on to the next one. */
@@ -207,7 +213,7 @@ export class VoterLink {
     this.failures.set(current, reason);
     if (clock.monotonicMs() < this.warnAtMs || this.failures.size < known.size) return;
     this.warnAtMs = clock.monotonicMs() + warnEveryMs;
-    onUnreachable(this.failures);
+    onUnreachable(this.failures, clock.monotonicMs() - this.workedMs >= limits.staleAddressMsMax);
   }
 
   private drop(): void {

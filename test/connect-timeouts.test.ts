@@ -1,0 +1,43 @@
+// test: lists the files that open connections, each with its connect timeout. Without one, a dead address is
+// dialled for two minutes. A new entry must also pass the host's name, so each attempt resolves it again.
+// Node's `fetch` needs no entry: it resolves the name for each connection, and gives up after 10 s.
+import { expect, it } from "vitest";
+import { readTree } from "./support/tidy/source-tree.ts";
+
+const opensConnections = [
+  /import \{[^}]*\b(connect|createConnection|request|get)\b[^}]*\} from "node:(net|tls|https?|http2)"/,
+  /import (\* as )?\w+ from "node:(net|tls|https?|http2)"/,
+  /import\("node:(net|tls|https?|http2)"\);|nodeTls\(\)\.connect\(|openPlainSocket\(/,
+  /new (\w+\.)?(Client|Pool|S3Client|Agent)\(|\bcreateConnection\(/,
+];
+
+/** The code that limits the attempt, including its handshakes. */
+const timeouts: Readonly<Record<string, string>> = {
+  "base/real/http-tls.ts": "socket.destroy(new Error(late)), handshakeMs)",
+  "base/real/network.ts": "}, timeoutMs)",
+  "base/real/tls/connect.ts": "}, timeoutMs)",
+  "cli/launch/broker-process.ts": "AbortSignal.timeout(requestTimeoutMs)",
+  "cli/security/security-check.ts": "socket.setTimeout(handshakeMs",
+  "connect/connectors/jdbc/mysql-database.ts": "connectTimeout: address.connectTimeoutMs",
+  "connect/connectors/jdbc/postgres-database.ts": "connectionTimeoutMillis: defaultConnectTimeoutMs",
+  "connect/connectors/storage/s3-client.ts": "connectionTimeout: 10_000, socketTimeout:",
+  "connect/connectors/storage/web-hdfs.ts": "timeout: idleTimeoutMs",
+  "connect/worker.ts": "socket.setTimeout(refusalMs",
+  "kafkajs/link/sockets.ts": "timeoutsOf(this.#config).socketMs",
+  "operations/canary/wire.ts": "ms`)), timeoutMs)",
+  "services/peer/channel.ts": "this.#waitedMs < connectTimeoutMs",
+};
+
+/** Tests, benchmarks of local processes, and relays that end with the connection that they serve. */
+const exempt =
+  /\.test\.ts$|^(test|examples|bench\/(ceilings|work))\/|launch\/proxied-cluster|contract\/relay/;
+
+it("every file that opens connections has a connect timeout", () => {
+  const files = readTree().filter(
+    ({ path, text }) => !exempt.test(path) && opensConnections.some((pattern) => pattern.test(text)),
+  );
+  expect(files.map(({ path }) => path).sort()).toEqual(Object.keys(timeouts));
+  expect(files.filter(({ path, text }) => !text.includes(timeouts[path]!)).map(({ path }) => path)).toEqual(
+    [],
+  );
+});
