@@ -7,7 +7,9 @@ import { hostname, networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { collectForBuffers } from "../../base/real/garbage-collection.ts";
+import type { NodeOptions } from "../../services/start.ts";
 import { configSetting } from "../options/options.ts";
+import { print } from "../output/print.ts";
 
 interface StartOptions {
   config?: string;
@@ -38,6 +40,7 @@ export function addStartCommand(program: Command): void {
 interface ContainerOptions {
   config: string;
   data: string;
+  check?: boolean;
 }
 
 /** The path that Apache Kafka's image uses. */
@@ -59,10 +62,21 @@ export function addContainerCommand(program: Command): void {
       "data folder to use if log.dirs is not set and no volume is mounted",
       "/var/lib/ottla",
     )
-    .action(run);
+    .option("--check", "only check the names and values of the settings; exit code 2 if one is invalid")
+    .action((options: ContainerOptions) => (options.check ? check(options) : run(options)));
 }
 
-async function run({ config, data }: ContainerOptions): Promise<void> {
+async function check(options: ContainerOptions): Promise<void> {
+  const { resolveConfig } = await import("../../services/config/node-config.ts");
+  const { configFile, environment, variables, warnings = [] } = await nodeOptionsOf(options);
+  const readFile = (path: string): string => readFileSync(path, "utf8");
+  const file = configFile === null ? undefined : { name: configFile, text: readFile(configFile) };
+  const config = resolveConfig({ file, environment, variables, readFile });
+  for (const warning of [...warnings, ...config.warnings]) print(`warning: ${warning}`);
+  print("the settings are valid");
+}
+
+async function run(options: ContainerOptions): Promise<void> {
   const stopRequested = new Promise<string>((resolve) => {
     for (const signal of ["SIGINT", "SIGTERM"] as const) {
       // Replaces the handlers of bin/ottla.mjs, which end the process at once.
@@ -73,10 +87,12 @@ async function run({ config, data }: ContainerOptions): Promise<void> {
   collectForBuffers();
   // Removes the file of the previous run.
   saveHttpAddress(null);
-  const [{ runNode }, { containerEnvironment }] = await Promise.all([
-    import("../../services/start.ts"),
-    import("../../services/config/container-environment.ts"),
-  ]);
+  const [{ runNode }, node] = await Promise.all([import("../../services/start.ts"), nodeOptionsOf(options)]);
+  await runNode({ ...node, stopRequested, httpListens: saveHttpAddress });
+}
+
+async function nodeOptionsOf({ config, data }: ContainerOptions): Promise<NodeOptions> {
+  const { containerEnvironment } = await import("../../services/config/container-environment.ts");
   const isMounted = existsSync(config);
   const { environment, notes, warnings } = containerEnvironment({
     environment: process.env,
@@ -89,16 +105,7 @@ async function run({ config, data }: ContainerOptions): Promise<void> {
     sha256: (text) => createHash("sha256").update(text).digest(),
   });
   const configFile = isMounted ? config : null;
-  await runNode({
-    configFile,
-    settings: {},
-    environment,
-    variables: process.env,
-    notes,
-    warnings,
-    stopRequested,
-    httpListens: saveHttpAddress,
-  });
+  return { configFile, settings: {}, environment, variables: process.env, notes, warnings };
 }
 
 function saveHttpAddress(address: { host: string; port: number } | null): void {

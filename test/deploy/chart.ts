@@ -89,9 +89,6 @@ export class Pod {
     this.#ordinal = ordinal;
     this.#folder = at.folder;
     this.#fields = at.fields ?? {};
-    const { config } = this.#volumes();
-    const { data } = manifests.one("ConfigMap", config.configMap.name);
-    for (const [name, text] of Object.entries(data)) this.write(`/etc/ottla/${name}`, String(text));
     mkdirSync(this.at("/mnt/shared/config"), { recursive: true });
   }
 
@@ -127,11 +124,11 @@ export class Pod {
     const env = this.#manifests.environment(container, this.#ordinal, this.#fields);
     // The fake API uses plain HTTP.
     delete env.NODE_EXTRA_CA_CERTS;
-    for (const name of ["SETTINGS_OF_ALL", "SETTINGS", "API_TOKEN_FILE", "ADMIN_SECRET", "CA_FILE"])
+    for (const name of ["SETTINGS", "API_TOKEN_FILE", "ADMIN_SECRET", "CA_FILE"])
       if (env[name] !== undefined) env[name] = this.at(env[name]);
-    const [program, script] = container.command;
+    const [program, ...args] = container.command;
     if (program !== "node") throw new Error(`the init container runs ${program}`);
-    return await runToEnd(process.execPath, [this.at(script)], { ...env, ...overrides });
+    return await runToEnd(process.execPath, args, { ...env, ...overrides });
   }
 
   environment(): Record<string, string> {

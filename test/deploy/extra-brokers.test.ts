@@ -57,7 +57,7 @@ describe("brokersPerNode", skipWhen(missingHelm), () => {
         .one("ServiceMonitor")
         .spec.endpoints.map(({ port }: Manifest) => headless.find(({ name }: Manifest) => name === port));
       expect(scraped.map(({ targetPort }: Manifest) => portOf(targetPort))).toEqual(http);
-      const awaited: string[] = manifests.node.lifecycle.preStop.exec.command.slice(3);
+      const awaited: string[] = manifests.node.lifecycle.preStop.exec.command.slice(6);
       expect(awaited.map((url) => Number(new URL(url).port))).toEqual(http);
     },
   );

@@ -14,6 +14,7 @@ const kinds: Readonly<Record<string, readonly [name: string, kind: string, names
     ["nodes", "Node", false],
   ],
   "apps/v1": [["statefulsets", "StatefulSet", true]],
+  "batch/v1": [["jobs", "Job", true]],
   "policy/v1": [["poddisruptionbudgets", "PodDisruptionBudget", true]],
   "rbac.authorization.k8s.io/v1": [
     ["clusterroles", "ClusterRole", false],

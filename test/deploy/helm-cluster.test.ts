@@ -49,7 +49,7 @@ class RunningPod {
 
   constructor(manifests: Manifests, pod: Pod, ordinal: number, first: number) {
     // The headless service's name stands for all nodes.
-    const [, , seconds, ...places] = manifests.node.lifecycle.preStop.exec.command as string[];
+    const [seconds, ...places] = manifests.node.lifecycle.preStop.exec.command.slice(5) as string[];
     const ofNode = (place: string, node: number) =>
       localized(place.replace(/\/\/[^:]+/, "//0.0.0.0"), node, first);
     this.#hook = [seconds!, ...places.flatMap((place) => ordinals.map((node) => ofNode(place, node)))];

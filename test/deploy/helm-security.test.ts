@@ -21,7 +21,9 @@ const rack = { source: "none" };
 const fixtures = [{}, ...["listener", "peers", ""].map((step) => ({ enabled: true, portOffset: 200, step }))];
 
 function settingsIn(manifests: Manifests): Record<string, string> {
-  const text = manifests.one("ConfigMap", "events-ottla-config").data["server.properties"];
+  const text = manifests.pod.spec.initContainers[0].env.find(
+    ({ name }: Manifest) => name === "SHARED_SETTINGS",
+  ).value;
   return Object.fromEntries(parseProperties(text).map(({ name, value }) => [name, value]));
 }
 
@@ -148,8 +150,10 @@ describe("the secured chart", { ...skipWhen(missingHelm), timeout: 60_000 }, () 
       seen.push(
         listeners.map(({ name, protocol, advertisedPort }) => `${name} ${protocol} ${advertisedPort}`).sort(),
       );
-      // A pod that is recreated before its turn gets the next step's ConfigMap.
-      expect(settingsIn(manifests)).toEqual(settingsIn(rendered()));
+      // A pod of chart 0.4 that is recreated before its turn gets the next step's ConfigMap.
+      expect(manifests.one("ConfigMap", "events-ottla-config")).toEqual(
+        rendered().one("ConfigMap", "events-ottla-config"),
+      );
     }
     const open = ["EXTERNAL PLAINTEXT 32093", "PLAINTEXT PLAINTEXT 9092"];
     const secured = ["INSIDE SASL_SSL 9292", "OUTSIDE SASL_SSL 32293"];

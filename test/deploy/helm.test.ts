@@ -20,7 +20,16 @@ const balancers: Values = {
     hosts: ["a.example.org", "b.example.org", "c.example.org"],
   },
 };
+const volumeMounts = [{ name: "notes", mountPath: "/notes" }];
+const extras: Values = {
+  extraVolumes: [{ name: "notes", emptyDir: {} }],
+  extraVolumeMounts: volumeMounts,
+  extraInitContainers: [{ name: "write", image: "notes", volumeMounts }],
+  extraContainers: [{ name: "read", image: "notes", volumeMounts }],
+};
 const everything: Values = {
+  ...extras,
+  connect: { ...extras, enabled: true, tlsSecret: "workers", config: { "session.timeout.ms": 1_000_000 } },
   ...balancers,
   clusterId: "AAAAAAAAAAAAAAAAAAAAAQ",
   config: {
@@ -168,7 +177,7 @@ describe("the chart", skipWhen(missingHelm), () => {
     const ports = new Map<string, number>(node.ports.map((one: Manifest) => [one.name, one.containerPort]));
     expect(picks(set.spec.selector.matchLabels, labels)).toBe(true);
     for (const service of manifests.ofKind("Service")) {
-      if (service.metadata.name.endsWith("-console")) {
+      if (/-(console|connect)$/.test(service.metadata.name)) {
         const { template } = manifests.one("Deployment", service.metadata.name).spec;
         expect(picks(service.spec.selector, template.metadata.labels)).toBe(true);
         expect(picks(service.spec.selector, labels)).toBe(false);
@@ -249,9 +258,8 @@ describe("the chart", skipWhen(missingHelm), () => {
       whenScaled: "Retain",
     });
     expect(manifests.one("PodDisruptionBudget").spec.maxUnavailable).toBe(1);
-    const [program, script, seconds] = manifests.node.lifecycle.preStop.exec.command;
-    expect([program, script]).toEqual(["node", "/etc/ottla/before-stop.mjs"]);
-    expect(manifests.one("ConfigMap", "events-ottla-config").data["before-stop.mjs"]).toContain("lookup(");
+    const [script, name, seconds] = manifests.node.lifecycle.preStop.exec.command.slice(3);
+    expect([script, name]).toEqual([expect.stringContaining("lookup("), "before-stop.mjs"]);
     expect(manifests.pod.spec.terminationGracePeriodSeconds).toBeGreaterThan(Number(seconds) + 15);
   });
 
@@ -260,9 +268,8 @@ describe("the chart", skipWhen(missingHelm), () => {
   });
 
   it("replaces nodes when their settings change", () => {
-    const checksum = (values: Values) => rendered(values).pod.metadata.annotations["checksum/config"];
-    expect(checksum({ config: { "num.partitions": 6 } })).not.toBe(checksum({}));
-    expect(checksum({ podLabels: { team: "streams" } })).toBe(checksum({}));
+    expect(rendered({ config: { "num.partitions": 6 } }).pod.spec).not.toEqual(rendered().pod.spec);
+    expect(rendered({ connect: { enabled: true }, upgradeChecks: false }).pod).toEqual(rendered().pod);
   });
 
   it("keeps the cluster id, whether it is set or generated", () => {
@@ -314,6 +321,16 @@ describe("the chart", skipWhen(missingHelm), () => {
       "node ports past the last",
       { external: { enabled: true, firstNodePort: 32_766 } },
       /the last of 3 brokers would need port 32768/,
+    ],
+    [
+      "a worker setting that the chart sets",
+      { connect: { enabled: true, config: { listeners: "" } } },
+      /listeners is set by the chart/,
+    ],
+    [
+      "a worker's user without security",
+      { connect: { enabled: true, user: "a", passwordSecret: "b" } },
+      /would have all rights/,
     ],
     ["one port twice", { ports: { http: 9092 } }, /must be different/],
     ["no time to hand over", { shutdown: { graceSeconds: 60 } }, /by more than 20 s/],

@@ -44,16 +44,17 @@ export class Manifests {
     for (const { name, value, valueFrom } of container.env ?? []) {
       // Like Kubernetes, this replaces only variables that are defined earlier.
       found[name] =
-        value?.replace(/\$\(([A-Za-z_]\w*)\)/g, (all: string, of: string) => found[of] ?? all) ??
-        this.#from(valueFrom, ordinal, fields);
+        value?.replace(/\$\$|\$\(([A-Za-z_]\w*)\)/g, (all: string, of: string) =>
+          all === "$$" ? "$" : (found[of] ?? all),
+        ) ?? this.#from(valueFrom, ordinal, fields);
     }
     return found;
   }
 
   #from(source: Manifest, ordinal: number, fields: Readonly<Record<string, string>>): string {
     if (source.configMapKeyRef !== undefined) {
-      const { name, key } = source.configMapKeyRef;
-      return this.one("ConfigMap", name).data[key];
+      const { name, key, optional } = source.configMapKeyRef;
+      return optional ? "" : this.one("ConfigMap", name).data[key];
     }
     const path: string = source.fieldRef.fieldPath;
     const values: Record<string, string> = {

@@ -48,6 +48,12 @@ security:
 
 # Extra environment variables for the nodes, as in a pod spec: name with value or valueFrom.
 extraEnv: []
+# More volumes for the nodes' pods, their mounts in the node's container, and more containers, all as in a pod spec. The
+# containers of a node's pod see each other's processes. The upgrade check gets all of these except extraContainers.
+extraVolumes: []
+extraVolumeMounts: []
+extraInitContainers: []
+extraContainers: []
 
 # Domain of the Kubernetes cluster.
 clusterDomain: cluster.local
@@ -101,6 +107,7 @@ rack:
 persistence:
   # If false, data is lost when the pod is deleted. Use that only for experiments.
   enabled: true
+  # To raise it later, see docs/operate/helm.md.
   size: 20Gi
   storageClass: ""
   accessModes: [ReadWriteOnce]
@@ -119,7 +126,12 @@ shutdown:
   waitSeconds: 60
   graceSeconds: 120
 
+# Refuses an upgrade that has invalid settings, removes a broker with replicas, or stops a node while another is down.
+upgradeChecks: true
+
 updateStrategy:
+  # RollingUpdate, or OnDelete to replace only the pods that you delete.
+  type: RollingUpdate
   # Only pods with this ordinal or higher are replaced, highest first. Set it to replicas - 1 to try a new version on
   # one node, and then to 0 to continue.
   partition: 0
@@ -201,7 +213,7 @@ console:
   readOnly: true
   # Host names under which it is opened, such as that of an Ingress. localhost and IP addresses always work.
   allowedHosts: []
-  # The URL of a Connect worker to show.
+  # The URL of a Connect worker to show. Defaults to the chart's own workers.
   connectUrl: ""
   # With security.enabled: the user whose rights visitors have, and a secret with its `password`. Defaults to the admin.
   user: ""
@@ -212,3 +224,36 @@ console:
       memory: 128Mi
     limits:
       memory: 512Mi
+
+# Connect workers, as a Deployment with a ClusterIP service on port 8083. See docs/operate/helm.md.
+connect:
+  enabled: false
+  replicas: 2
+  # An image with your own connectors, as REPOSITORY:TAG. Defaults to the nodes' image.
+  image: ""
+  # Worker settings (docs/reference/connectors.md). group.id defaults to `connect`.
+  config: {}
+  # A secret with `token`, which callers of the REST API must send: at least 16 characters. With security.enabled, it
+  # defaults to FULLNAME-connect.
+  tokenSecret: ""
+  # For HTTPS, a secret with tls.crt, tls.key and ca.crt. The certificate must name
+  # FULLNAME-connect.NAMESPACE.svc.CLUSTER_DOMAIN and, for requests between workers, *.NAMESPACE.pod.CLUSTER_DOMAIN.
+  tlsSecret: ""
+  # With security.enabled: the workers' user, and a secret with its `password`. Defaults to the admin.
+  user: ""
+  passwordSecret: ""
+  # An existing service account, such as one that may access S3.
+  serviceAccountName: ""
+  podAnnotations: {}
+  podLabels: {}
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+  extraInitContainers: []
+  extraContainers: []
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+    limits:
+      memory: 1Gi

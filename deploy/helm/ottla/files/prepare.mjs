@@ -88,12 +88,19 @@ function writeLogins() {
     writeFileSync(join(dirname(env.SETTINGS), name), `${text}\n`, { mode: 0o600 });
 }
 
+/** Keeps the node from starting until the pod is deleted, so that commands can work on its volume. */
+function stayOffline() {
+  console.log(`node ${env.NODE_NUMBER} stays offline: remove it from the ConfigMap, and delete the pod`);
+  return new Promise(() => setInterval(() => {}, 3_600_000));
+}
+
 async function main() {
   if (!/^\d+$/.test(env.NODE_NUMBER ?? "")) {
     throw new Error(
       `the pod's label apps.kubernetes.io/pod-index is "${env.NODE_NUMBER ?? ""}"; it must be a number`,
     );
   }
+  if (env.OFFLINE_PODS?.match(/\d+/g)?.includes(env.NODE_NUMBER)) await stayOffline();
   const isController = Number(env.NODE_NUMBER) < Number(env.CONTROLLERS);
   const own = [`process.roles=${isController ? "broker,controller" : "broker"}`];
   if (env.RACK_LABEL) {
@@ -102,9 +109,10 @@ async function main() {
     else console.log(`machine ${env.MACHINE} has no label ${env.RACK_LABEL}: the broker has no rack`);
   }
   if (env.INSIDE_LISTENER) own.push(`advertised.listeners=${escaped(advertised())}`);
+  // Pods of chart 0.4 have SECURITY_SETTINGS and SETTINGS_OF_ALL.
   if (env.SECURITY_SETTINGS) own.push(env.SECURITY_SETTINGS);
   if (env.ADMIN_SECRET) writeLogins();
-  const ofAll = readFileSync(env.SETTINGS_OF_ALL, "utf8");
+  const ofAll = env.SHARED_SETTINGS ?? readFileSync(env.SETTINGS_OF_ALL, "utf8");
   const file = `${env.SETTINGS}.new`;
   writeFileSync(file, `${ofAll}\n# Of this pod.\n${own.map((line) => `${line}\n`).join("")}`);
   renameSync(file, env.SETTINGS);

@@ -41,6 +41,8 @@
 {{- end -}}
 {{- end -}}
 {{- include "ottla.securityChecks" . -}}
+{{- include "ottla.connectChecks" . -}}
+{{- include "ottla.upgradeChecks" . -}}
 {{- $console := default dict .Values.console -}}
 {{- if ne (empty $console.user) (empty $console.passwordSecret) -}}
 {{- fail "console.user and console.passwordSecret belong together; set both" -}}

@@ -95,3 +95,23 @@ CONTROLLER://{{ $host }}:{{ .Values.ports.peer }}
 {{- $count := default 1 .Values.brokersPerNode -}}
 {{- if eq (toString $count) "auto" -}}16{{- else -}}{{ int $count }}{{- end -}}
 {{- end -}}
+
+{{/* What the specs of the console, the Connect workers and the upgrade check have in common. */}}
+{{- define "ottla.clientPod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+securityContext:
+  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- end -}}

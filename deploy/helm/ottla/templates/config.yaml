@@ -1,25 +1,29 @@
+{{- /*
+Only pods of chart 0.4 and older mount this ConfigMap. It stays unchanged while one of them may be recreated, and the next
+upgrade removes it. Where the cluster cannot be looked up (helm template, Argo CD), it is rendered as those pods expect.
+*/}}
+{{- $name := printf "%s-config" (include "ottla.fullname" .) }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "ottla.fullname" .) }}
+{{- $found := lookup "v1" "ConfigMap" .Release.Namespace $name }}
+{{- $isEarlier := not (dig "spec" "template" "metadata" "annotations" "checksum/pod" "" $running) }}
+{{- $isRolling := ne (dig "status" "currentRevision" "" $running) (dig "status" "updateRevision" "" $running) }}
+{{- if or $isEarlier (and $found $isRolling) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "ottla.fullname" . }}-config
+  name: {{ $name }}
   labels:
     {{- include "ottla.labels" . | nindent 4 }}
 data:
+  {{- if $found }}
+  {{- toYaml $found.data | nindent 2 }}
+  {{- else }}
   server.properties: |
-    # Settings shared by all nodes. Per-node settings come from the environment and the init container.
-    {{- $settings := .Values.config }}
-    {{- range $name := keys $settings | sortAlpha }}
-    {{- $value := index $settings $name }}
-    {{- /* Helm parses integers as floats, which would be printed as 1e+06. */}}
-    {{- if kindIs "float64" $value }}{{- if eq $value (floor $value) }}{{- $value = printf "%.0f" $value }}{{- end }}{{- end }}
-    {{ $name }}={{ $value | toString | replace "\\" "\\\\" | replace "\n" "\\n" }}
-    {{- end }}
+    # For pods of chart 0.4 and older. Newer ones have their settings in the pod template.
+    {{- include "ottla.configLines" . | nindent 4 }}
     {{- if and .Values.security.enabled (not .Values.security.portOffset) }}
     {{- include "ottla.securityLines" . | trim | nindent 4 }}
     {{- end }}
-  prepare.mjs: |
-    {{- .Files.Get "files/prepare.mjs" | nindent 4 }}
-  before-stop.mjs: |
-    {{- .Files.Get "files/before-stop.mjs" | nindent 4 }}
-  all-ready.mjs: |
-    {{- .Files.Get "files/all-ready.mjs" | nindent 4 }}
+  {{- (.Files.Glob "files/{prepare,before-stop}.mjs").AsConfig | nindent 2 }}
+  {{- end }}
+{{- end }}

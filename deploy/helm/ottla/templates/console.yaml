@@ -2,6 +2,8 @@
 {{- if (.Values.console).enabled }}
 {{- $console := .Values.console }}
 {{- $name := printf "%s-console" (include "ottla.fullname" .) }}
+{{- $connect := dict }}
+{{- if and (.Values.connect).enabled (not $console.connectUrl) }}{{ $connect = include "ottla.connect" . | fromJson }}{{ end }}
 {{- $http := list }}
 {{- range $node := until (int .Values.replicas) }}
 {{- $http = append $http (printf "%s:%d" (include "ottla.hostOf" (dict "root" $ "node" $node)) (int $.Values.ports.http)) }}
@@ -25,22 +27,7 @@ spec:
         {{- include "ottla.labels" . | nindent 8 }}
         app.kubernetes.io/component: console
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- include "ottla.clientPod" . | nindent 6 }}
       containers:
         - name: console
           image: {{ include "ottla.image" . }}
@@ -57,8 +44,14 @@ spec:
             {{- range $console.allowedHosts }}
             - --allow-host={{ . }}
             {{- end }}
-            {{- with $console.connectUrl }}
+            {{- with default $connect.url $console.connectUrl }}
             - {{ printf "--connect=%s" . | quote }}
+            {{- end }}
+            {{- if $connect.tokenSecret }}
+            - --connect-token-file=/var/run/ottla/connect/token
+            {{- end }}
+            {{- if $connect.tlsSecret }}
+            - --connect-ca=/var/run/ottla/connect-tls/ca.crt
             {{- end }}
             {{- if include "ottla.logsIn" . }}
             - --tls-ca=/var/run/ottla/tls/ca.crt
@@ -95,6 +88,12 @@ spec:
             - { name: login, mountPath: /var/run/ottla/login, readOnly: true }
             - { name: metrics, mountPath: /var/run/ottla/metrics, readOnly: true }
             {{- end }}
+            {{- if $connect.tokenSecret }}
+            - { name: connect, mountPath: /var/run/ottla/connect, readOnly: true }
+            {{- end }}
+            {{- if $connect.tlsSecret }}
+            - { name: connect-tls, mountPath: /var/run/ottla/connect-tls, readOnly: true }
+            {{- end }}
       volumes:
         - name: tmp
           emptyDir: { sizeLimit: 64Mi }
@@ -109,6 +108,14 @@ spec:
           secret: {{ printf $secret (default (include "ottla.adminSecret" .) $console.passwordSecret) "password" }}
         - name: metrics
           secret: {{ printf $secret (include "ottla.adminSecret" .) "metrics-token" }}
+        {{- end }}
+        {{- with $connect.tokenSecret }}
+        - name: connect
+          secret: {{ printf $secret . "token" }}
+        {{- end }}
+        {{- with $connect.tlsSecret }}
+        - name: connect-tls
+          secret: {{ printf $secret . "ca.crt" }}
         {{- end }}
 ---
 apiVersion: v1

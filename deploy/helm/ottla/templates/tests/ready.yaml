@@ -23,16 +23,11 @@ spec:
     - name: ready
       image: {{ include "ottla.image" . }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
-      command: [node, /etc/ottla/all-ready.mjs]
+      command:
+        {{- include "ottla.script" (list . "all-ready.mjs") | nindent 8 }}
       args:
         {{- range $node := until (int .Values.replicas) }}
         - http://{{ include "ottla.hostOf" (dict "root" $ "node" $node) }}:{{ $.Values.ports.http }}/readyz
         {{- end }}
       securityContext:
         {{- toYaml .Values.securityContext | nindent 8 }}
-      volumeMounts:
-        - { name: config, mountPath: /etc/ottla, readOnly: true }
-  volumes:
-    - name: config
-      configMap:
-        name: {{ include "ottla.fullname" . }}-config
