@@ -9,12 +9,14 @@ import { type HttpFlags, httpAccessOf, withHttpAccess } from "../options/http-ac
 import { wholeNumber } from "../options/options.ts";
 import { checkFiles, print, printJson, progress, table, writeFiles } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
+import type { RunPlan } from "./helm-messages.ts";
+import type { HelmFlags } from "./helm-run.ts";
 import { Interruption } from "./interruption.ts";
 import type { FailoverReport, FailureKind } from "./report.ts";
 import { type KillChoice, killChoice } from "./round.ts";
 import type { FailoverTarget } from "./target.ts";
 
-interface FailoverCommandOptions extends Partial<ConnectionFlags>, HttpFlags {
+interface FailoverCommandOptions extends Partial<ConnectionFlags>, HttpFlags, Partial<HelmFlags> {
   kill: KillChoice;
   pause?: boolean;
   isolate?: boolean;
@@ -35,7 +37,10 @@ export function addFailoverCommand(program: Command): void {
     "--bootstrap <host:port,...>",
     "with --compose: the brokers' addresses as seen from this machine",
   );
-  withHttpAccess(withConnection(program.command("failover"), bootstrap))
+  const command = withHttpAccess(withConnection(program.command("failover"), bootstrap));
+  const accessOptions = [...command.options];
+  const helm = new Option("--helm <release>", "use the pods of this Helm release, through kubectl");
+  command
     .description("fail brokers under load, time each phase, and verify that nothing is lost")
     .requiredOption("--kill <whom>", "leader, controller, follower, random, or a broker's id", choice)
     .option("--pause", "freeze the broker instead of killing it; its connections stay open")
@@ -45,9 +50,19 @@ export function addFailoverCommand(program: Command): void {
     .option("--rate <n>", "background load in records per second", wholeNumber(0, rateMax), 0)
     .option("--data <dir>", "use the `ottla dev` cluster in this folder (default: start a temporary cluster)")
     .option("--compose <file>", "use the containers of this Compose file")
+    .addOption(helm.conflicts(["data", "compose"]))
+    .option("--namespace <name>", "with --helm: the release's namespace (default: that of the context)")
+    .option("--kube-context <name>", "with --helm: the kubectl context (default: the current one)")
     .option("--svg <file>", "write a chart of all rounds")
     .option("--json", "print JSON instead of a table")
-    .action(runCommand);
+    .action((options: FailoverCommandOptions) => {
+      const given = accessOptions.find((one) => command.getOptionValueSource(one.attributeName()) === "cli");
+      if (options.helm !== undefined && given !== undefined)
+        throw new UsageError(`--helm uses the release's own addresses and logins; remove ${given.long}`);
+      if (options.helm === undefined && (options.namespace ?? options.kubeContext) !== undefined)
+        throw new UsageError("--namespace and --kube-context require --helm");
+      return runCommand(options);
+    });
 }
 
 function choice(text: string): KillChoice {
@@ -59,31 +74,47 @@ function choice(text: string): KillChoice {
 }
 
 async function runCommand(options: FailoverCommandOptions): Promise<void> {
-  const strike = strikeOf(options);
+  const { kill: choice, rounds, rate, helm } = options;
+  const plan: RunPlan = { choice, strike: strikeOf(options), rounds, rate };
   checkFiles({ svg: options.svg });
-  const httpAccess = await httpAccessOf(options);
   using interruption = new Interruption();
   const { signal } = interruption;
   try {
-    const target = await targetOf(options, strike, signal);
-    interruption.target = target;
-    try {
-      progress(`${target.name}, bootstrap ${target.bootstrap}`);
-      const { runFailovers } = await import("./run.ts");
-      const { kill: choice, rounds, rate } = options;
-      const onBrokerDown = (id: number | null): void => void (interruption.downBroker = id);
-      const connection = connectionOf(flagsFor(options, target));
-      const run = { connection, httpAccess, choice, strike, rounds, rate, progress, signal, onBrokerDown };
-      const report = await runFailovers(target, run);
-      if (report.rounds.length > 0) await show(report, options);
-      process.exitCode = report.held ? 0 : 1;
-    } finally {
-      await target.close();
+    if (helm === undefined) await runHere(options, plan, interruption);
+    else {
+      const { runOnRelease } = await import("./helm-run.ts");
+      await conclude(await runOnRelease({ ...options, helm }, plan, interruption), options);
     }
   } catch (error) {
     if (error !== signal.reason) throw error;
   }
   if (signal.aborted) process.exitCode ||= interruptedCode;
+}
+
+async function runHere(
+  options: FailoverCommandOptions,
+  plan: RunPlan,
+  interruption: Interruption,
+): Promise<void> {
+  const { signal } = interruption;
+  const httpAccess = await httpAccessOf(options);
+  const target = await targetOf(options, plan.strike, signal);
+  interruption.target = target;
+  try {
+    progress(`${target.name}, bootstrap ${target.bootstrap}`);
+    const { runFailovers } = await import("./run.ts");
+    const onBrokerDown = (id: number | null): void => void (interruption.downBroker = id);
+    const connection = connectionOf(flagsFor(options, target));
+    const run = { ...plan, connection, httpAccess, progress, signal, onBrokerDown };
+    await conclude(await runFailovers(target, run), options);
+  } finally {
+    await target.close();
+  }
+}
+
+async function conclude(report: FailoverReport, options: FailoverCommandOptions): Promise<void> {
+  if (report.rounds.length > 0) await show(report, options);
+  process.exitCode = report.held ? 0 : 1;
 }
 
 function flagsFor(options: FailoverCommandOptions, { bootstrap }: FailoverTarget): ConnectionFlags {

@@ -32,7 +32,7 @@ import {
 } from "./report.ts";
 import { type KillChoice, planFailover } from "./round.ts";
 import { SteadyLoad, verifyTopic } from "./steady-load.ts";
-import type { FailoverTarget } from "./target.ts";
+import type { FailingBrokers } from "./target.ts";
 import { isCorrect, type Verification } from "./verify-records.ts";
 
 export interface FailoverOptions {
@@ -60,7 +60,7 @@ const loadKeys = 100;
 const loadBefore = 100;
 
 interface Run {
-  readonly target: FailoverTarget;
+  readonly target: FailingBrokers;
   readonly options: FailoverOptions;
   readonly admin: Admin;
   /** Topics to delete at the end, including one whose creation may have failed. */
@@ -72,7 +72,7 @@ interface Run {
 
 /** If the run is interrupted, reports the finished rounds. */
 export async function runFailovers(
-  target: FailoverTarget,
+  target: FailingBrokers,
   options: FailoverOptions,
 ): Promise<FailoverReport> {
   const { signal } = options;
@@ -139,7 +139,7 @@ async function verifyAll({ options, written, load }: Run): Promise<TopicVerdict[
 }
 
 /** If a broker is missing, stopping another one could break the quorum. */
-async function allReady({ nodes }: FailoverTarget, signal: AbortSignal): Promise<void> {
+async function allReady({ nodes }: FailingBrokers, signal: AbortSignal): Promise<void> {
   const deadline = performance.now() + readyMs;
   for (const { id, http } of nodes) {
     for (;;) {
@@ -164,6 +164,7 @@ async function oneRound(run: Run, number: number, topic: string): Promise<Failov
   const controller = await steadyController(admin, nodes.length, signal);
   const ids = nodes.map(({ id }) => id);
   const { victim, replicas } = planFailover(options.choice, controller, ids, Math.random);
+  await target.prepare?.(victim);
   run.topics.push(topic);
   await placeTopic(admin, topic, replicas);
   const numbered = await NumberedWrites.begin(connection, topic);
@@ -226,13 +227,13 @@ async function waitForMarks(downBroker: FailedBroker, readers: readonly Timeline
 class BrokerFailure {
   /** Unix ms of the failure. */
   wallMs = 0;
-  readonly #target: FailoverTarget;
+  readonly #target: FailingBrokers;
   readonly #victim: number;
   readonly #options: FailoverOptions;
   #downBroker: Promise<void> | null = null;
   #repaired: Promise<void> | null = null;
 
-  constructor(target: FailoverTarget, victim: number, options: FailoverOptions) {
+  constructor(target: FailingBrokers, victim: number, options: FailoverOptions) {
     this.#target = target;
     this.#victim = victim;
     this.#options = options;

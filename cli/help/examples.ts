@@ -158,7 +158,11 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "broker remove": ["ottla broker remove 3"],
 
   watch: ["ottla watch", "ottla watch --once --json"],
-  failover: ["ottla failover --kill leader --rounds 3", "ottla failover --kill 2 --pause --data cluster"],
+  failover: [
+    "ottla failover --kill leader --rounds 3",
+    "ottla failover --kill 2 --pause --data cluster",
+    "ottla failover --kill controller --helm events --namespace streams",
+  ],
   "chaos kill": ["ottla chaos kill 2 --data cluster"],
   "chaos pause": ["ottla chaos pause 2 --data cluster"],
   "chaos resume": ["ottla chaos resume 2 --data cluster"],

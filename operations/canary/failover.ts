@@ -66,7 +66,10 @@ export async function steadyController(admin: Admin, nodes: number, signal?: Abo
       ({ logEndOffset }) => logEndOffset >= 0 && end - logEndOffset < entriesBehindMax,
     );
     const firstBrokers = alive.filter(({ parentId }) => parentId === undefined);
-    return firstBrokers.length === nodes && voters.length === nodes && leaderId >= 0 && isUpToDate;
+    // Nodes beyond the third need not be controllers.
+    return (
+      firstBrokers.length === nodes && voters.length >= Math.min(nodes, 3) && leaderId >= 0 && isUpToDate
+    );
   };
   await pollUntil("all brokers and controllers are up", steadyMs, isSteady, signal);
   return controller;
