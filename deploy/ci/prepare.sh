@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs missing test prerequisites. Run it as root on Debian.
 #
-#   deploy/ci/prepare.sh kcat|clients|java|kafka|go|databases|servers|disk-faults|systemd|chromium|helm|containers [PID]
+#   deploy/ci/prepare.sh kcat|clients|java|kafka|go|databases|servers|disk-faults|systemd|chromium|helm
+#   deploy/ci/prepare.sh kubernetes|prometheus|containers [PID]
 #   deploy/ci/prepare.sh done [PID]      stops the Docker daemon that `containers` may have started for PID
 #
 # Prints the environment variables that the tests read, one per line. If a prerequisite cannot be installed, it exits
@@ -20,7 +21,7 @@ packages() { # packages COMMAND:PACKAGE...
   [ ${#missing[@]} = 0 ] && return 0
   { [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; } || die "${missing[*]} must be installed manually: this script needs root and apt-get"
   log=$(mktemp)
-  local get=(timeout 300 apt-get -qq -o DPkg::Lock::Timeout=120)
+  local get=(timeout 300 apt-get -qq -o DPkg::Lock::Timeout=120 -o "APT::Install-Recommends=${recommends:-true}")
   DEBIAN_FRONTEND=noninteractive "${get[@]}" install -y "${missing[@]}" >"$log" 2>&1 </dev/null ||
     { "${get[@]}" update && DEBIAN_FRONTEND=noninteractive "${get[@]}" install -y "${missing[@]}"; } >"$log" 2>&1 </dev/null ||
     { tail -n 1 "$log" >&2; rm -f "$log"; die "${missing[*]} could not be installed"; }
@@ -57,7 +58,13 @@ case ${1:-} in
   systemd) packages systemd-analyze:systemd ;;
   chromium) packages chromium:chromium ;;
   helm) bash deploy/ci/helm.sh ;;
+  kubernetes)
+    [ -z "${OTTLA_KUBE_CONTEXT:-}" ] || exit 0
+    packages ip:iproute2 openssl:openssl pgrep:procps
+    timeout 600 bash test/kubernetes/one-node/install.sh >/dev/null
+    ;;
+  prometheus) recommends=false packages promtool:prometheus ;;
   containers) containers ;;
   done) bash deploy/ci/daemon.sh stop "$cache/docker" "$user" ;;
-  *) die "usage: deploy/ci/prepare.sh kcat|clients|java|kafka|go|databases|servers|disk-faults|systemd|chromium|helm|containers|done [PID]" ;;
+  *) die "usage: deploy/ci/prepare.sh kcat|clients|java|kafka|go|databases|servers|disk-faults|systemd|chromium|helm|kubernetes|prometheus|containers|done [PID]" ;;
 esac

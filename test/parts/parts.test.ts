@@ -15,7 +15,7 @@ describe("the parts", () => {
 
   it("keep tests with processes, containers and foreign clients out of npm test", () => {
     const named = filesOf(parts);
-    const heavy = "test/{process,conformance,containers,deploy,package}/**/*.test.ts";
+    const heavy = "test/{process,conformance,containers,deploy,kubernetes,package}/**/*.test.ts";
     const left = globSync(heavy, { cwd: root }).filter((file) => !named.includes(file));
     expect(left).toEqual(["test/conformance/everyday.test.ts"]);
   });

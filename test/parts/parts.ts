@@ -22,6 +22,8 @@ export type Need =
   | "disk-faults"
   | "systemd"
   | "helm"
+  | "kubernetes"
+  | "prometheus"
   | "containers"
   | "databases"
   | "servers"
@@ -413,6 +415,13 @@ export const parts: readonly Part[] = [
     files: ["test/containers/*.test.ts"],
     needs: ["containers", "kcat", "databases"],
     covers: ["docs/tutorial.md", "deploy/", "testcontainers/", "services/config/"],
+  },
+  {
+    name: "kubernetes",
+    about: "the Helm chart on a real Kubernetes, under load: upgrades, scaling, Connect, failovers",
+    files: ["test/kubernetes/*.test.ts"],
+    needs: ["package", "kubernetes"],
+    covers: ["deploy/helm/", "cli/failover/", "test/kubernetes/"],
   },
   {
     name: "regression-seeds",

@@ -25,14 +25,14 @@ describe("the schedule", () => {
     expect(planOf(allPassed(0), () => []).fixed[0]?.command).toEqual(["npm", "test"]);
   });
 
-  it("runs every part within any seven runs, even if there is no time for early ones", () => {
+  it("runs every part within any eight runs, even if there is no time for early ones", () => {
     let history: History = { turn: 1_001, passedOn: {} };
     const runs: string[][] = [];
     for (let run = 0; run < 11; run++) {
       const { fixed, due } = planOf(history, () => ["client/core.ts"]);
       runs.push(namesOf([...fixed, ...due]));
       history = historyAfter(history, runs.at(-1)!.map(passed), `commit ${run}`);
-      if (run >= 6) expect(new Set(runs.slice(-7).flat())).toEqual(new Set(inCi));
+      if (run >= 7) expect(new Set(runs.slice(-8).flat())).toEqual(new Set(inCi));
     }
   });
 

@@ -1,4 +1,4 @@
-// test: when CI runs each part. The fixed list always runs, and seven sets take turns. On two slow cores the
+// test: when CI runs each part. The fixed list always runs, and eight sets take turns. On two slow cores the
 // list takes about 32 minutes and a set up to 28. Only `simulation` and `mutants` are too long for CI.
 import { withFixtures } from "./fixtures.ts";
 import type { History } from "./history.ts";
@@ -67,6 +67,10 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   {
     name: "postgres",
     parts: ["routine-work", "postgres-18"],
+  },
+  {
+    name: "operations",
+    parts: ["kubernetes"],
   },
 ];
 

@@ -1,0 +1,252 @@
+// test: follows docs/operate/helm.md on a real Kubernetes, and prints the longest write pause of each step.
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { initSecurity } from "../../cli/security/init/init.ts";
+import { chart, type Values } from "../deploy/chart.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { temporaryFolder } from "../process/running-cluster.ts";
+import { earlierRelease, isInHistory } from "../upgrade/earlier-release.ts";
+import { type Kubernetes, missingKubernetes, openKubernetes } from "./cluster.ts";
+import { type Load, startLoad } from "./load.ts";
+import { eventually, imageValues, Release } from "./release.ts";
+
+const release04 = "a3b05c52";
+const missing = isInHistory(release04) ? missingKubernetes() : "this clone lacks the commit of release 0.4";
+const timeout = 600_000;
+const options = { ...skipWhen(missing), timeout };
+const stack = new AsyncDisposableStack();
+let kubernetes: Kubernetes;
+let earlierChart: string;
+
+/** The report of a part leaves out console.log. */
+const report = (text: string): boolean => process.stdout.write(`  ${text}\n`);
+
+beforeAll(async () => {
+  if (missing !== null) return;
+  const earlier = stack.use(earlierRelease(release04));
+  earlierChart = join(earlier.tree, "deploy/helm/ottla");
+  kubernetes = stack.use(await openKubernetes(earlier));
+}, timeout);
+afterAll(() => stack.disposeAsync(), timeout);
+
+/** Each worker gets a request that only the leader can serve, so one of them has to forward it. */
+async function expectWorkingConnect(release: Release, converter: string, urlOf: (ip: string) => string) {
+  await release.kubectl("rollout status deployment/events-ottla-connect --timeout=300s");
+  const workers = await release.pods("connect");
+  expect(workers).toHaveLength(2);
+  for (const { metadata, status } of workers) {
+    const { name } = metadata;
+    const config = {
+      name,
+      "connector.class": "generator",
+      topic: name,
+      "schema.generation.enabled": "true",
+      "value.converter": converter,
+    };
+    const apply = `cat >/tmp/one.json && ottla connect apply /tmp/one.json --url ${urlOf(status.podIP)}`;
+    await release.kubectl(`exec -i ${name} -- sh -c`, [apply], JSON.stringify(config));
+    await eventually("the connector writes", () => release.ottla(`consume ${name} --from-beginning --max 1`));
+  }
+  const status = await release.kubectl("exec deployment/events-ottla-connect -- ottla connect status");
+  expect(status).toContain("RUNNING");
+}
+
+describe("a new release", options, () => {
+  it("logs no warning, passes helm test, and gets Connect workers", async () => {
+    await using release = await Release.create(kubernetes);
+    await release.apply({});
+    await release.settle();
+    await release.helm(["test", "events"]);
+    await release.apply({ connect: { enabled: true } });
+    await expectWorkingConnect(release, "JsonConverter", (ip) => `http://${ip}:8083`);
+    expect(await release.warnings()).toEqual([]);
+  });
+
+  it("works with security, the schema registry, Connect and a sidecar", async () => {
+    await using release = await Release.create(kubernetes);
+    using scratch = temporaryFolder("ottla-secrets-");
+    const { namespace } = release;
+    const workers = [
+      `events-ottla-connect.${namespace}.svc.cluster.local`,
+      `*.${namespace}.pod.cluster.local`,
+    ];
+    for (const [name, hosts] of Object.entries({ events: [], workers })) {
+      const folder = join(scratch.path, name);
+      await initSecurity(folder, { for: "helm", release: name, namespace, hosts }, { days: 365 });
+      await release.kubectl("apply", [
+        "-f",
+        `${folder}/tls-secret.yaml`,
+        "-f",
+        `${folder}/admin-secret.yaml`,
+      ]);
+    }
+    await release.kubectl(`create secret generic events-ottla-connect --from-literal=token=${namespace}`);
+    const volumeMounts = [{ name: "notes", mountPath: "/notes" }];
+    const container = { image: kubernetes.images.current, volumeMounts };
+    await release.apply({
+      replicas: 4,
+      security: { enabled: true },
+      schemaRegistry: { enabled: true },
+      connect: { enabled: true, tlsSecret: "workers-ottla-tls" },
+      config: { "config.providers": "dir", "num.partitions": `\${dir:/notes:partitions}` },
+      extraVolumes: [{ name: "notes", emptyDir: {} }],
+      extraVolumeMounts: volumeMounts,
+      extraInitContainers: [
+        { ...container, name: "write", command: ["sh", "-c", "echo 4 >/notes/partitions"] },
+      ],
+      extraContainers: [{ ...container, name: "sidecar", command: ["sleep", "3600"] }],
+    });
+    await release.settle();
+    const urlOf = (ip: string): string =>
+      `https://${ip.replaceAll(".", "-")}.${namespace}.pod.cluster.local:8083`;
+    await expectWorkingConnect(release, "io.confluent.connect.avro.AvroConverter", urlOf);
+    expect(await release.ottla("schemas list")).toMatch(/events-ottla-connect-.*-value/);
+    const anonymous = "exec deployment/events-ottla-connect -- env OTTLA_HTTP_TOKEN= ottla connect status";
+    await expect(release.kubectl(anonymous)).rejects.toThrow("log in");
+    await expect(release.apply({ replicas: 3 })).rejects.toThrow("ottla broker drain 3");
+
+    expect(await release.failover("--kill 3 --stop --rounds 1")).toMatchObject({ held: true });
+    expect((await release.pods())[3].status.containerStatuses).toMatchObject([
+      { name: "ottla", restartCount: 1, lastState: { terminated: { exitCode: 0 } } },
+      { name: "sidecar", restartCount: 0 },
+    ]);
+  });
+});
+
+describe("a release of 0.4 under load", options, () => {
+  let release: Release;
+  let load: Load;
+  let hasFailed = false;
+  const retention = (hours: unknown): Values => ({ config: { "log.retention.hours": hours } });
+  const podIds = async (): Promise<string[]> => (await release.pods()).map(({ metadata }) => metadata.uid);
+  const images = async (): Promise<string[]> =>
+    (await release.pods()).map(({ spec }) => spec.containers[0].image);
+  const settingsOf = (pod: number): Promise<string> =>
+    release.kubectl(`exec events-ottla-${pod} -c ottla -- cat /mnt/shared/config/server.properties`);
+  const upgradeReusing = (values: Values, ...flags: string[]): Promise<string> =>
+    release.helm(["upgrade", "events", chart, "--reuse-values", "--values", "-", ...flags], values);
+
+  function step(name: string, action: () => Promise<unknown>): void {
+    it(name, async ({ skip }) => {
+      skip(hasFailed, "an earlier step has failed");
+      hasFailed = true;
+      const beganMs = performance.now();
+      await action();
+      await release.settle();
+      const { longestMs, failures } = await load.mark();
+      report(
+        `longest write ${longestMs} ms in ${Math.round((performance.now() - beganMs) / 1_000)} s: ${name}`,
+      );
+      expect(failures).toEqual([]);
+      hasFailed = false;
+    });
+  }
+
+  beforeAll(async () => {
+    release = stack.use(await Release.create(kubernetes));
+    await release.apply({ ...imageValues(kubernetes.images.earlier), ...retention(100) }, earlierChart);
+    await release.settle();
+    load = await startLoad(release, kubernetes.images.current);
+  }, timeout);
+
+  step("runs undisturbed", () => release.helm(["test", "events"]));
+
+  step("upgrades one pod, while a held-back one keeps its settings", async () => {
+    const { current, earlier } = kubernetes.images;
+    await upgradeReusing({ ...imageValues(current), ...retention(200), updateStrategy: { partition: 2 } });
+    await release.settle();
+    await release.kubectl("delete pod events-ottla-0");
+    await release.settle();
+    expect(await images()).toEqual([earlier, earlier, current]);
+    expect(await settingsOf(0)).toContain("log.retention.hours=100");
+    expect(await settingsOf(2)).toContain("log.retention.hours=200");
+  });
+
+  step("rolls back to 0.4", async () => {
+    await release.helm(["rollback", "events"]);
+    await release.settle();
+    expect(await images()).toEqual(Array(3).fill(kubernetes.images.earlier));
+  });
+
+  step("upgrades all pods", async () => {
+    await release.apply(imageValues(kubernetes.images.current));
+    await release.settle();
+    expect(await images()).toEqual(Array(3).fill(kubernetes.images.current));
+  });
+
+  step("replaces the deleted pod of the active controller", async () => {
+    const { controllerId } = JSON.parse(await release.ottla("cluster status --json --wait 60"));
+    await release.kubectl(`delete pod events-ottla-${controllerId}`);
+  });
+
+  step("refuses a bad setting, and rolls back, without touching a pod", async () => {
+    const before = await podIds();
+    await expect(release.apply(retention("7d"))).rejects.toThrow(/log.retention.hours.*7d/);
+    await release.helm(["rollback", "events"]);
+    expect(await podIds()).toEqual(before);
+  });
+
+  step("confines an unchecked bad setting to one pod, which a rollback repairs", async () => {
+    const [first, second] = await podIds();
+    await upgradeReusing(retention("7d"), "--no-hooks");
+    await eventually("pod 2 fails", async () =>
+      /hours.*7d/.test(await release.kubectl("logs events-ottla-2")),
+    );
+    await release.helm(["rollback", "events"]);
+    await release.settle();
+    expect(await podIds()).toEqual([first, second, expect.any(String)]);
+  });
+
+  step("runs an offline command, and stops no other pod meanwhile", async () => {
+    await release.kubectl("create configmap events-ottla-offline --from-literal=pods=0");
+    await release.kubectl("delete pod events-ottla-0");
+    const check = "exec events-ottla-0 -c prepare -- ottla log check /var/lib/kafka/data/logs";
+    await eventually("the logs are checked", () => release.kubectl(check));
+    await expect(release.apply(retention(300))).rejects.toThrow("events-ottla-0 is not ready");
+    const before = await podIds();
+    await upgradeReusing({ ...retention(300), updateStrategy: { type: "OnDelete" } });
+    await release.apply({});
+    expect(await podIds()).toEqual(before);
+    await release.kubectl("delete configmap events-ottla-offline");
+    await release.kubectl("delete pod events-ottla-0");
+  });
+
+  step("grows to five nodes", async () => {
+    await release.apply({ replicas: 5 });
+    await release.settle();
+    await release.ottla("cluster rebalance --execute");
+  });
+
+  step("shrinks to three, but only after a drain", async () => {
+    await expect(release.apply({ replicas: 3 })).rejects.toThrow("ottla broker drain 3 4");
+    await release.ottla("broker drain 3 4");
+    await release.apply({ replicas: 3 });
+    await eventually("two pods are gone", async () => (await podIds()).length === 3);
+    for (const id of [3, 4]) await release.ottla(`broker remove ${id}`);
+  });
+
+  // Whether the claims can be enlarged depends on the cluster's storage.
+  step("takes a larger persistence.size without a restart", async () => {
+    const before = await podIds();
+    await expect(release.apply({ persistence: { size: "30Gi" } })).rejects.toThrow("--cascade=orphan");
+    await release.kubectl("delete statefulset events-ottla --cascade=orphan");
+    await release.apply({ persistence: { size: "30Gi" } });
+    await release.settle();
+    expect(await podIds()).toEqual(before);
+  });
+
+  for (const flags of ["--kill controller", "--kill leader --pause"]) {
+    step(`survives ottla failover ${flags}`, async () => {
+      const rounds = [{ wasLeader: true, phases: { notice: expect.any(Number) } }];
+      expect(await release.failover(`${flags} --rounds 1`)).toMatchObject({ held: true, rounds });
+      expect(await release.kubectl("get pods")).not.toContain("failover");
+    });
+  }
+
+  it("has every acknowledged record, once and in order", async () => {
+    const { acknowledged, ...faults } = await load.verify();
+    report(`${acknowledged} records were acknowledged`);
+    expect(acknowledged).toBeGreaterThan(0);
+    expect(faults).toEqual({ lost: 0, misplaced: 0 });
+  });
+});

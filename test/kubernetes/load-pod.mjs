@@ -1,0 +1,63 @@
+// test: runs in a pod for at most an hour. It writes ten numbered records a second to each of six partitions,
+// and reads them in a group. Its HTTP port reports on that; see load.ts.
+import { createServer } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Admin, Consumer, Producer } from "ottla";
+
+setTimeout(() => process.exit(), 3_600_000);
+const connection = { bootstrap: "events-ottla:9092" };
+const topic = "load";
+const admin = new Admin(connection);
+await admin.createTopics([{ name: topic, partitions: 6, replicationFactor: 3 }]);
+await admin.waitForTopic(topic);
+
+const acknowledged = Array(6).fill(0);
+const consumed = Array(6).fill(0);
+const failures = [];
+let longestMs = 0;
+const numberIn = (value) => Number(Buffer.from(value).toString());
+
+const producer = new Producer(connection);
+async function write(partition) {
+  for (;;) {
+    const beganMs = performance.now();
+    await producer.send({ topic, partition, value: String(acknowledged[partition]) });
+    acknowledged[partition]++;
+    const ms = Math.round(performance.now() - beganMs);
+    if (ms > 500) console.log(`${new Date().toISOString()} a write to partition ${partition} took ${ms} ms`);
+    longestMs = Math.max(longestMs, ms);
+    await sleep(100 - (Date.now() % 100));
+  }
+}
+
+const consumer = new Consumer({ ...connection, groupId: topic, offsetReset: "earliest" });
+await consumer.subscribe([topic]);
+function eachRecord({ partition, value }) {
+  // A group may repeat records, but never gets past one that it has skipped.
+  if (numberIn(value) === consumed[partition]) consumed[partition]++;
+}
+for (const work of [consumer.run({ eachRecord }), ...acknowledged.keys().map(write)])
+  work.catch((error) => failures.push(error.message));
+
+async function mark() {
+  const wanted = acknowledged.map((count) => count + 5);
+  while (failures.length === 0 && wanted.some((count, at) => consumed[at] < count)) await sleep(100);
+  const figures = { longestMs, failures };
+  longestMs = 0;
+  return figures;
+}
+
+async function verify() {
+  const wanted = [...acknowledged];
+  const read = wanted.map(() => 0);
+  let misplaced = 0;
+  await using reader = new Consumer(connection);
+  for await (const { partition, value } of reader.range({ topic }))
+    if (numberIn(value) !== read[partition]++) misplaced++;
+  const lost = wanted.reduce((sum, count, at) => sum + Math.max(0, count - read[at]), 0);
+  return { acknowledged: wanted.reduce((sum, count) => sum + count), lost, misplaced };
+}
+
+createServer(async ({ url }, response) => {
+  response.end(JSON.stringify(await (url === "/mark" ? mark() : verify())));
+}).listen(8000);
