@@ -5,7 +5,6 @@
 //
 // The caller then opens the listeners for `peer` and `broker`, and calls `begin` with their addresses.
 
-import { DiskError } from "../base/disk-error.ts";
 import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Env } from "../base/ports/env.ts";
 import { randomUuid, type Uuid, zeroUuid } from "../base/uuid.ts";
@@ -35,12 +34,14 @@ import { PeerConnections, registeredAddress } from "./membership/peer-connection
 import { openMemoryBudget } from "./memory.ts";
 import { withCallStreams } from "./peer/call-stream.ts";
 import { awaitedDirectories } from "./problems/awaited-directories.ts";
+import { missingQuorum } from "./problems/missing-quorum.ts";
 import { NodeProblems } from "./problems/node-problems.ts";
 import type { Audit } from "./security/audit-event.ts";
 import { openAudit } from "./security/audit-log.ts";
 import { loadBootstrapUser } from "./security/bootstrap-user.ts";
 import { BrokerSecurity } from "./security/login/listener-security.ts";
 import { NodeTls } from "./security/node-tls.ts";
+import { restrictMetadataFolder } from "./storage/directory-layout.ts";
 import { LogDirectories } from "./storage/log-directories.ts";
 import { metadataLogConfig, metadataTopic } from "./storage/replica-logs.ts";
 import { NodeTimeline } from "./timeline/timeline.ts";
@@ -206,6 +207,7 @@ export class RunningNode {
       directories: directories.all,
       partitions,
     });
+    this.problems.add(missingQuorum(env.clock, raft));
     this.problems.add(() => this.brokerServer?.registrationProblems() ?? []);
     this.problems.add(awaitedDirectories(nodeId, () => metadata.image));
     this.problems.add(() => this.brokerServer?.reachability.problems() ?? []);
@@ -366,17 +368,6 @@ function createRaft(
     versionMax: knownVersions.max,
     onTimelineEvent: ({ kind, ...detail }) => timeline.addOwn(kind, detail),
   });
-}
-
-/** The log and its snapshots hold the keys of SCRAM users. Some volumes do not allow a change of mode. */
-function restrictMetadataFolder({ disk, log }: Env, folder: string): void {
-  try {
-    disk.restrictToOwner?.(folder);
-  } catch (error) {
-    if (!(error instanceof DiskError)) throw error;
-    const text = "cannot give the metadata folder mode 0700; make sure that other accounts cannot read it";
-    log.warn({ folder, error: error.message }, text);
-  }
 }
 
 function openMetadataLog(directory: LogDirectory): ReplicaLog {

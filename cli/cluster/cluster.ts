@@ -14,6 +14,7 @@ import {
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { addRebalanceCommand } from "./rebalance.ts";
+import { addRecoverCommand } from "./recover.ts";
 import { addStatusCommand } from "./status.ts";
 
 export function addClusterCommands(program: Command): void {
@@ -41,6 +42,7 @@ export function addClusterCommands(program: Command): void {
     .description("remove a controller from the voters, even if it is the leader")
     .argument("<id>", "node id of the controller", wholeNumber(0))
     .action(adminAction(removeVoter));
+  addRecoverCommand(cluster);
   addRebalanceCommand(cluster);
   addFeatureCommands(cluster);
   withCluster(cluster.command("log-dirs"))

@@ -148,6 +148,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "cluster elect-leaders": ["ottla cluster elect-leaders"],
   "cluster add-voter": ["ottla cluster add-voter 4"],
   "cluster remove-voter": ["ottla cluster remove-voter 4"],
+  "cluster recover": ["ottla cluster recover cluster/broker-1/data --dry-run"],
   "cluster rebalance": ["ottla cluster rebalance", "ottla cluster rebalance --execute --throttle 20M"],
   "cluster features": ["ottla cluster features"],
   "cluster upgrade": ["ottla cluster upgrade --dry-run"],

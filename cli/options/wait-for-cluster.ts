@@ -20,6 +20,7 @@ import {
   silentText,
   withAddress,
 } from "../../operations/status/cluster-problems.ts";
+import { missingVotersText } from "../../operations/status/missing-voters.ts";
 import {
   checkReachability,
   controllerKnownAt,
@@ -54,7 +55,11 @@ export async function waitForBootstrap(
     const isHopeless = waitMs === undefined && failures.every(({ isFinal }) => isFinal);
     const refusal = failures.find(({ error }) => isRefusal(error))?.error;
     if (isRefusal(refusal) && (isOver || waitMs === undefined)) throw refusalFailure(refusal, config);
-    if (isOver || isHopeless) throw failureOf(failures);
+    if (isHopeless) throw failureOf(failures);
+    if (isOver) {
+      const [voters] = config.sasl ? await missingVotersText(env, config) : [];
+      throw voters === undefined ? failureOf(failures) : new ClusterFailure(`cannot log in to ${voters}`);
+    }
     await sleep(env.clock, pauseMs);
   }
 }
@@ -123,8 +128,10 @@ export async function waitForController(env: ClientEnv, config: ConnectionConfig
     if ((await controllerKnownAt(env, config, quickMs)) !== "none") return;
     const { controller, brokers } = await checkReachability(env, config);
     if (controller !== "none") return;
-    if (env.clock.monotonicMs() + pauseMs >= deadlineMs)
-      throw new ClusterFailure([noControllerText, ...silentText(brokers)].join("; "));
+    if (env.clock.monotonicMs() + pauseMs >= deadlineMs) {
+      const voters = await missingVotersText(env, config);
+      throw new ClusterFailure([noControllerText, ...silentText(brokers), ...voters].join("; "));
+    }
     await sleep(env.clock, pauseMs);
   }
 }

@@ -12,6 +12,7 @@ import type {
   UnregisterBrokerRequest,
   UnregisterBrokerResponse,
 } from "../../proto/kafka/generated/messages.ts";
+import { generationOf, startOf } from "../../proto/peer/generations.ts";
 import type {
   DirectoryUse,
   RegisterBrokerRequest,
@@ -180,7 +181,9 @@ function olderMetadataProblem(
 ): ApiError | null {
   const hasHadTopics = image.topics.size + image.removedTopicIds.size > 0;
   // A broker that was removed has no registration, and may return.
-  const latestEpoch = existing?.epoch ?? (hasHadTopics ? image.end - 1 : -1);
+  const knownEpoch = existing?.epoch ?? (hasHadTopics ? image.end - 1 : -1);
+  // A recovery has skipped all numbers of earlier generations, including those that it did not know.
+  const latestEpoch = Math.max(knownEpoch, startOf(generationOf(image.end)) - 1);
   const newer = directoryUses.find(
     (use) =>
       use.brokerEpoch > latestEpoch ||
@@ -196,11 +199,14 @@ function olderMetadataProblem(
   return { error: "INVALID_REGISTRATION", text };
 }
 
-/** The directories that do not remember the last registration that used them. */
+/**
+ * The directories that do not remember the last registration that used them. After a recovery, a directory
+ * may remember a later one instead.
+ */
 function outdatedDirectories(existing: BrokerImage | undefined, request: RegisterBrokerRequest): Uuid[] {
-  const isOutdated = ({ directoryId, incarnationIds, isBehindOthers }: DirectoryUse): boolean =>
+  const isOutdated = ({ directoryId, brokerEpoch, incarnationIds, isBehindOthers }: DirectoryUse): boolean =>
     existing?.directoryIds.includes(directoryId)
-      ? !incarnationIds.includes(existing.incarnationId)
+      ? !incarnationIds.includes(existing.incarnationId) && (brokerEpoch <= existing.epoch || isBehindOthers)
       : isBehindOthers;
   return request.directoryUses
     .filter((use) => use.hasHistory && isOutdated(use))

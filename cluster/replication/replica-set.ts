@@ -237,7 +237,7 @@ export class ReplicaSet implements PartitionOwner {
     logs.checkAgainstMetadata(placeOf);
     for (const id of logs.list().filter((one) => placeOf(one) === null)) {
       this.#env.log.info({ ...id }, "the metadata does not assign this log to this broker");
-      this.#dropLog(id);
+      this.#dropLog(id, { wasAssigned: false });
     }
   }
 
@@ -250,9 +250,9 @@ export class ReplicaSet implements PartitionOwner {
   }
 
   /** The metadata does not assign this log to this broker. */
-  #dropLog(id: TopicIdPartition): void {
+  #dropLog(id: TopicIdPartition, { wasAssigned }: { wasAssigned: boolean }): void {
     const { logs } = this.#options;
-    const fate = strayFate(this.#image, id, logs.lastEpochOf(id));
+    const fate = strayFate(this.#image, id, logs.lastEpochOf(id), wasAssigned);
     if (fate.kind === "delete") logs.delete(id, fate);
     else logs.setAside(id, fate.reason);
   }
@@ -379,7 +379,7 @@ export class ReplicaSet implements PartitionOwner {
     if (partition !== undefined) this.#remove(partition);
     this.#uncreated.delete(id.topicId, id.partition);
     if (this.#partitions.topic(id.topicId).size === 0) this.context.metrics.forgetTopic(id.topicName);
-    this.#dropLog(id);
+    this.#dropLog(id, { wasAssigned: true });
   }
 
   #remove(partition: Partition): void {

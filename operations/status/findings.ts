@@ -74,15 +74,19 @@ const kindsFromMetadata = ["below-min-isr"];
 const effectKind = "commits-stalled";
 
 function reportedFindings({ reportedProblems }: ClusterReport): Finding[] {
-  return [...reportedProblems]
-    .flatMap(([id, problems]) => problems.map((one) => ({ id, ...one })))
-    .filter(({ kind }) => !kindsFromMetadata.includes(kind))
-    .sort((a, b) => Number(a.kind === effectKind) - Number(b.kind === effectKind) || a.id - b.id)
-    .map(({ id, text, detail, isNote }) => {
-      const detailed = detail === "" ? text : text.replace(/\. |$/, (end) => ` (${detail})${end}`);
-      return (isNote ? note : problem)(`broker ${id}: ${detailed}`);
-    })
-    .map(about("broker"));
+  return (
+    [...reportedProblems]
+      .flatMap(([id, problems]) => problems.map((one) => ({ id, ...one })))
+      .filter(({ kind }) => !kindsFromMetadata.includes(kind))
+      .sort((a, b) => Number(a.kind === effectKind) - Number(b.kind === effectKind) || a.id - b.id)
+      // All brokers miss the same voters, so one report is enough.
+      .filter((one, _, all) => one.kind !== "no-quorum" || one === all.find(({ text }) => text === one.text))
+      .map(({ id, text, detail, isNote }) => {
+        const detailed = detail === "" ? text : text.replace(/\. |$/, (end) => ` (${detail})${end}`);
+        return (isNote ? note : problem)(`broker ${id}: ${detailed}`);
+      })
+      .map(about("broker"))
+  );
 }
 
 function brokerFindings(report: ClusterReport, broker: BrokerReport, command: CommandLine): Finding[] {

@@ -25,11 +25,13 @@ import {
   type FailedCheck,
   type Finding,
   isUp,
+  problem,
   type QuorumReport,
   type ReportedProblem,
   type TopicState,
 } from "./cluster-report.ts";
 import { findingsOf } from "./findings.ts";
+import { missingVotersText } from "./missing-voters.ts";
 import { awaitedMembers } from "./quorum-findings.ts";
 import { checkReachability, controllerMs } from "./reachability.ts";
 
@@ -65,7 +67,10 @@ export async function clusterStatus(
     const startingMs = isStarting && options.waitMs === undefined ? timeouts.requestTimeoutMs : 0;
     const limitMs = Math.max(mayPass ? settleMs : 0, startingMs, options.waitMs ?? 0);
     const isHealthy = !mayPass && !kinds.has("problem");
-    if (isHealthy || env.clock.monotonicMs() - startMs >= limitMs) return { report, findings };
+    if (isHealthy || env.clock.monotonicMs() - startMs >= limitMs) {
+      const voters = isStarting ? await missingVotersText(env, config) : [];
+      return { report, findings: [...findings, ...voters.map(problem)] };
+    }
     await sleep(env.clock, 3 * pollMs);
   }
 }

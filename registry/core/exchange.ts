@@ -53,4 +53,6 @@ export interface RegistryDeps {
   readonly md5: (data: Uint8Array) => Uint8Array;
   /** For `/v1/metadata/id`. */
   readonly clusterId: () => string;
+  /** The highest id that may have been given out although the log lacks it. Default: 0. */
+  readonly highestLostId?: () => number;
 }

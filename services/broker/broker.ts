@@ -101,7 +101,11 @@ export function createBroker(deps: BrokerDeps): BrokerApi {
     memory: deps.memory,
     quotas: deps.quotas,
     apiVersions: async (request, { apiVersion }) =>
-      handleApiVersions(request, { apiVersion, image: metadata.isComplete ? metadata.image : emptyImage }),
+      handleApiVersions(request, {
+        apiVersion,
+        image: metadata.isComplete ? metadata.image : emptyImage,
+        quorumProblem: request.asksForQuorum ? quorumProblemOf(deps) : "",
+      }),
 
     produce: (request, context) => handleProduce(deps, request, context),
     fetch: (request, context) => fetchHandler.handle(request, context),
@@ -168,6 +172,14 @@ export function createBroker(deps: BrokerDeps): BrokerApi {
     consumerGroupHeartbeat: bind(handleConsumerGroupHeartbeat),
     consumerGroupDescribe: bind(handleConsumerGroupDescribe),
   };
+}
+
+/** Callers have not logged in, so they get node ids but no addresses, and cost a working broker nothing. */
+function quorumProblemOf(deps: BrokerDeps): string {
+  const found = deps.hasLostController()
+    ? deps.problems?.().find(({ kind }) => kind === "no-quorum")
+    : undefined;
+  return found === undefined ? "" : `broker ${deps.nodeId}: ${found.text}`;
 }
 
 /** Some clients give up a Metadata request after 3 to 5 s. */

@@ -272,7 +272,7 @@ const firstVersionWithLevel0 = 4;
 
 export function handleApiVersions(
   request: RequestOf<"ApiVersions">,
-  options: { apiVersion: number; image: Pick<MetadataImage, "end" | "features"> },
+  options: { apiVersion: number; image: Pick<MetadataImage, "end" | "features">; quorumProblem?: string },
 ): ResponseOf<"ApiVersions"> {
   const { clientSoftwareName: name, clientSoftwareVersion: version } = request;
   const isNamed = softwarePattern.test(name) && softwarePattern.test(version);
@@ -283,6 +283,7 @@ export function handleApiVersions(
     throttleTimeMs: 0,
     ...(isRefused ? noFeatures : featuresOf(options.image, options.apiVersion)),
     zkMigrationReady: false,
+    quorumProblem: options.quorumProblem ?? "",
   };
 }
 

@@ -13,6 +13,7 @@ import {
   readIdentity,
 } from "../../cluster/log/directories/directory-identity.ts";
 import { extraBrokersFolder } from "../config/node-config.ts";
+import { StoredMetadata } from "../recovery/stored-metadata.ts";
 import { checkDirectory, type DirectoryReport, type LogSelection } from "./check-directory.ts";
 import { salvageDirectory } from "./salvage-directory.ts";
 
@@ -55,20 +56,31 @@ export async function checkStopped(path: string, selection: LogSelection): Promi
   }
 }
 
-export async function salvageStopped(
+export function salvageStopped(
   path: string,
   selection: Parameters<typeof salvageDirectory>[2],
 ): Promise<DirectoryReport> {
-  const owner = statSync(`${path}/meta.properties`).uid;
-  if ((process.getuid?.() ?? owner) !== owner) {
+  return asOwner([path], (env) => salvageDirectory(env, path, selection));
+}
+
+/** Extra brokers are left out, because they follow the metadata of their node. */
+export function openStoppedMetadata(paths: readonly string[]): Promise<StoredMetadata> {
+  const named = directoriesIn(paths).filter((one) => paths.some((path) => resolve(path) === one));
+  return asOwner(named, (env) => StoredMetadata.open(env, named));
+}
+
+async function asOwner<T>(paths: readonly string[], write: (env: Env) => Promise<T>): Promise<T> {
+  for (const path of paths) {
+    const owner = statSync(`${path}/meta.properties`).uid;
+    if ((process.getuid?.() ?? owner) === owner) continue;
     throw new ForeignDirectoryError(
       `${path} belongs to user ${owner}; run this command as that ` +
         "user, or the node cannot write the new files",
     );
   }
   try {
-    return await salvageDirectory({ ...realEnv({ processMetrics: false }), log: silent }, path, selection);
+    return await write({ ...realEnv({ processMetrics: false }), log: silent });
   } catch (error) {
-    throw error instanceof DiskError && error.code === "ELOCKED" ? new DirectoryInUseError(path) : error;
+    throw error instanceof DiskError && error.code === "ELOCKED" ? new DirectoryInUseError(paths[0]!) : error;
   }
 }

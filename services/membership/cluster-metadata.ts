@@ -25,6 +25,7 @@ import {
 } from "../../cluster/metadata/metadata-version.ts";
 import { MetadataPublisher } from "../../cluster/metadata/publisher.ts";
 import type { RaftNode } from "../../cluster/raft/driver/raft-node.ts";
+import { generationOf } from "../../proto/peer/generations.ts";
 import type { Peers } from "../../proto/peer/peer-api.ts";
 import type { MetadataPort } from "../broker/deps.ts";
 import { controllerSettings } from "../config/dynamic-settings.ts";
@@ -240,7 +241,7 @@ export class ClusterMetadata {
   #committed(image: MetadataImage, delta: MetadataDelta): void {
     const { env, raft } = this.#options;
     const level = metadataVersionOf(image);
-    const problem = metadataVersionProblem(level, knownVersions);
+    const problem = metadataVersionProblem(level, knownVersions) ?? this.#generationProblem(image);
     if (problem !== null) return void env.host.halt(problem);
     this.#steps.add(image, delta);
     if (level < this.#level) {
@@ -248,6 +249,15 @@ export class ClusterMetadata {
       void raft.takeSnapshot(end, epoch, bytes, 0);
     }
     this.#level = level;
+  }
+
+  /** A recovered cluster may lack changes that this broker has acted on. Only a start sorts that out. */
+  #generationProblem(image: MetadataImage): string | null {
+    const { nodeId, incarnationId } = this.#options.process;
+    const own = this.holder.applying.brokers.get(nodeId);
+    if (own?.incarnationId !== incarnationId || generationOf(own.epoch) === generationOf(image.end))
+      return null;
+    return "the controller quorum was rebuilt while this broker was running; start it again";
   }
 }
 

@@ -5,6 +5,7 @@
 import { InvariantError } from "../../base/assert.ts";
 import { sleep, waitForChange, withTimeout } from "../../base/with-timeout.ts";
 import { BrokerError } from "../../proto/errors.ts";
+import { generationOf, perGeneration } from "../../proto/peer/generations.ts";
 import type { SchemaWriteRequest } from "../../proto/peer/peer-api.ts";
 import { referredSubjects } from "../../registry/core/bodies.ts";
 import type { RegistryRequest, RegistryResponse } from "../../registry/core/exchange.ts";
@@ -46,6 +47,7 @@ export class RegistryService {
     const decisions = new SlicedDecisions(env, {
       md5: (data) => env.hashes.hash("md5", data),
       clusterId: () => directories.clusterId,
+      highestLostId: () => generationOf(metadata.image.end) * perGeneration.schemaIds,
     });
     this.decisions = decisions;
     const view = new SchemaView({ ...deps, decisions }, (request) => this.leader.read(request));

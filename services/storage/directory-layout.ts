@@ -3,6 +3,7 @@
 // an edit would not recognize its own logs.
 import { DiskError } from "../../base/disk-error.ts";
 import type { Disk, DiskLock } from "../../base/ports/disk.ts";
+import type { Env } from "../../base/ports/env.ts";
 import {
   checkIdentity,
   type DirectoryIdentity,
@@ -159,4 +160,15 @@ function checkNewMetadata(
     `${problem}, and there is no other voter to copy it from. Mount that directory, or name it in ` +
       `metadata.log.dir; to start a new cluster instead, move everything out of ${used.path}`,
   );
+}
+
+/** The log and its snapshots hold the keys of SCRAM users. Some volumes do not allow a change of mode. */
+export function restrictMetadataFolder({ disk, log }: Env, folder: string): void {
+  try {
+    disk.restrictToOwner?.(folder);
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+    const text = "cannot give the metadata folder mode 0700; make sure that other accounts cannot read it";
+    log.warn({ folder, error: error.message }, text);
+  }
 }

@@ -54,6 +54,7 @@ const ownedBy: Readonly<Record<string, Aim>> = {
   "connect:": "connect",
   "security:": "security",
   "operator:": "operator",
+  "recovery:": "recovery",
   "logs salvaged": "operator",
   ...Object.fromEntries(operatorKinds.map((kind) => [kind, "operator"])),
 };

@@ -31,6 +31,7 @@ const aimedTopics: Readonly<Record<Aim, string | null>> = {
   security: null,
   machines: null,
   operator: null,
+  recovery: null,
   outages: null,
 };
 

@@ -115,6 +115,12 @@ export const invariants = [
   "operator: an acknowledged record that is intact on some disk is never deleted",
   "operator: an acknowledged record that is intact on some disk can be read again",
   "operator: intact logs come back by themselves",
+  // The loss of most voters.
+  "recovery: no id or epoch of the lost majority is given out again",
+  "recovery: a former voter does not join with its old state",
+  "recovery: voters with empty disks found no second cluster beside a survivor",
+  "recovery: only the partitions that the plan names stay offline",
+  "recovery: all replicas of a partition end up equal",
 
   // The cluster as a whole.
   "progress: the cluster recovers after the faults",

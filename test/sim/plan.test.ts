@@ -23,7 +23,7 @@ describe("a seed that names a subject", () => {
 
   it("draws some of the faults of that subject", () => {
     // An operator's run draws its edits as it goes.
-    for (const aim of aims.filter((one) => one !== "operator")) {
+    for (const aim of aims.filter((one) => one !== "operator" && one !== "recovery")) {
       const kinds = plansOf(aim).map(({ faults }) => faults.map(({ kind }) => kind));
       expect(new Set(kinds.flat())).toEqual(new Set(Object.keys(aimedFaults[aim])));
       expect(new Set(kinds.map(({ length }) => length)).size).toBeGreaterThan(1);

@@ -81,6 +81,7 @@ const expirySettings: Readonly<Record<string, string>> = {
 
 export function planOf(seed: string): Plan {
   const plan = commonPlanOf(seed);
+  if (aimOf(seed) === "recovery") return recoveryPlanOf(plan);
   if (aimOf(seed) !== "operator") return plan;
   const nodes = new SeededRandom(seed).fork("nodes").pick([1, 3, 3]);
   const settings = { ...plan.settings, "ottla.flush.policy": "durable", "replica.lag.time.max.ms": "2000" };
@@ -93,6 +94,22 @@ export function planOf(seed: string): Plan {
     flushPolicy: "durable",
     settings,
   };
+}
+
+function recoveryPlanOf(plan: Plan): Plan {
+  const shape = new SeededRandom(plan.seed).fork("nodes").pick([
+    { brokers: 3, voters: 3, hasDedicatedControllers: false },
+    { brokers: 5, voters: 3, hasDedicatedControllers: false },
+    { brokers: 5, voters: 5, hasDedicatedControllers: false },
+    { brokers: 4, voters: 3, hasDedicatedControllers: true },
+  ]);
+  const settings = {
+    ...plan.settings,
+    "ottla.flush.policy": "durable",
+    "replica.lag.time.max.ms": "2000",
+    "controller.quorum.auto.join.enable": "true",
+  };
+  return { ...plan, ...shape, machines: shape.brokers, flushPolicy: "durable", settings };
 }
 
 function commonPlanOf(seed: string): Plan {

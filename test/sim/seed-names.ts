@@ -20,6 +20,7 @@ export function mixedSeeds(general: number, perAim: number): string[] {
     "machines",
     "outages",
     "operator",
+    "recovery",
   ];
   return [...fixedSeeds(general), ...aims.flatMap((aim) => fixedSeeds(perAim, aim))];
 }

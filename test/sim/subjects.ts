@@ -115,6 +115,7 @@ export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>
   },
   outages: { closedPort: 4, hungDisk: 4, movedAddress: 1, fullDisk: 2, processCrash: 2, powerCut: 2 },
   operator: {},
+  recovery: {},
 };
 
 export const aims = [
@@ -133,6 +134,7 @@ export const aims = [
   "machines",
   "outages",
   "operator",
+  "recovery",
 ] as const;
 
 export type Aim = (typeof aims)[number];

@@ -5,6 +5,7 @@ import type { Codecs } from "../../../base/ports/codecs.ts";
 import type { Log } from "../../../base/ports/log.ts";
 import type { Metrics } from "../../../base/ports/metrics.ts";
 import { BrokerError } from "../../../proto/errors.ts";
+import { generationOf } from "../../../proto/peer/generations.ts";
 import type { TxnMarkersRequest, TxnMarkersResponse, TxnPartition } from "../../../proto/peer/peer-api.ts";
 import { findTopic, type MetadataImage } from "../../metadata/image.ts";
 import { transactionsTopic } from "../../metadata/internal-topics.ts";
@@ -120,6 +121,7 @@ export class TransactionCoordinator {
       loadTurns: new LoadTurns(clock),
       expirationMs: settings.expirationMs,
       newProducerId: () => deps.newProducerId(),
+      generation: () => generationOf(image().end),
     };
     this.#scheduleExpiry();
   }

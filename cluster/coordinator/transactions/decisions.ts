@@ -4,6 +4,7 @@
 // Sources: KIP-98; KIP-360 (a producer resumes after an error); KIP-890 (the epoch rises with each
 // transaction); KAFKA-18019 (expired ids); Kafka, TransactionCoordinator and TransactionMetadata
 import { BrokerError } from "../../../proto/errors.ts";
+import { generationOf } from "../../../proto/peer/generations.ts";
 import type { TxnPartition } from "../../../proto/peer/peer-api.ts";
 import type { ProducerIdentity } from "../shard/coordinator-topic.ts";
 import { isEnding, isOver, noPartitions, type Transaction, type TxnPartitions } from "./transaction.ts";
@@ -54,7 +55,7 @@ export const reservedProducerId = 0;
 export function decideInit(
   current: Transaction | null,
   request: InitRequest,
-  { nowMs, newProducerId }: Options,
+  { nowMs, newProducerId, generation = 0 }: Options & { readonly generation?: number },
 ): Decided<ProducerIdentity> {
   const { transactionalId, timeoutMs, present } = request;
   if (current === null && present !== null && !isPlaceholder(present))
@@ -80,7 +81,12 @@ export function decideInit(
     updatedAtMs: nowMs,
     version: current?.version ?? 0,
   } as const;
-  if (current !== null && current.producerEpoch < epochMax) {
+  // Before a recovery, lost coordinators may have given out later epochs of this producer id.
+  if (
+    current !== null &&
+    current.producerEpoch < epochMax &&
+    generationOf(current.producerId) >= generation
+  ) {
     const { producerId, producerEpoch, previousProducerId } = current;
     const next = { ...empty, producerId, producerEpoch: producerEpoch + 1, previousProducerId };
     return { next, reply: done(next) };

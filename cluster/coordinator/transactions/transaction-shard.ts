@@ -56,6 +56,8 @@ export interface TransactionContext {
   readonly loadTurns: LoadTurns;
   readonly expirationMs: number;
   newProducerId(): Promise<number>;
+  /** The generation of the cluster (proto/peer/generations.ts). */
+  generation(): number;
 }
 
 type TransactionStore = ShardStore<TransactionTable, TransactionRecord | null, undefined, TransactionRecord>;
@@ -125,7 +127,7 @@ export class TransactionShard implements Shard {
 
   async init(request: InitRequest): Promise<ProducerIdentity> {
     const { producerId, producerEpoch } = await this.#decide(request.transactionalId, (current, options) =>
-      decideInit(current, request, options),
+      decideInit(current, request, { ...options, generation: this.#context.generation() }),
     );
     return { producerId, producerEpoch };
   }

@@ -88,7 +88,8 @@ export function tickHello(state: RaftState): void {
   state.heartbeatElapsed += 1;
   if (state.heartbeatElapsed < state.ticks.heartbeat) return;
   state.heartbeatElapsed = 0;
-  const { isVoter, voterSet } = state;
+  const { voterSet } = state;
+  const isVoter = state.isVoter && !state.lacksHistory;
   for (const id of discoveryTargets(state)) {
     if (id === state.nodeId || id === state.leaderId || (isVoter && voterSet.get(id) !== null)) continue;
     state.send({ kind: "hello", toId: id, term: state.term, granted: state.mayVote });
@@ -156,7 +157,7 @@ export function onVoteRequest(state: RaftState, message: RaftMessage): void {
 function mayVoteFor(state: RaftState, message: RaftMessage): boolean {
   const { fromId, fromDirectoryId, term } = message;
   const { voterSet, nodeId } = state;
-  if (term < state.term) return false;
+  if (term < state.term || (state.lacksHistory && message.previousEnd === 0)) return false;
   // A node votes even if its own log says that it is not a voter: the candidate may have a later record that
   // makes it one, and may need its vote (dissertation 4.1). The candidate counts votes according to its own
   // log. A node never votes in place of a voter with the same id and another directory.
@@ -186,7 +187,7 @@ export function onBallot(state: RaftState, message: RaftMessage): void {
   const isPre = message.kind === "preVoteReply";
   if (state.role !== (isPre ? "preCandidate" : "candidate")) return;
   if (isPre && message.granted && message.term !== state.term + 1) return;
-  if (!state.voterSet.has(message.fromId, message.fromDirectoryId)) return;
+  if (state.lacksHistory || !state.voterSet.has(message.fromId, message.fromDirectoryId)) return;
   state.ballots.set(message.fromId, message.granted);
   const { majority, voters } = state.voterSet;
   if (countVotes(state) >= majority) {

@@ -77,6 +77,8 @@ export interface RaftCoreOptions {
   readonly configuredVoters: readonly Voter[];
   /** Whether the node can be a voter, and lead. Default: true. */
   readonly mayVote?: boolean;
+  /** The node has given up its log, and waits for a later generation. Default: false. */
+  readonly rejoins?: boolean;
   /** The largest metadata.version that this node supports. Default: 0. */
   readonly versionMax?: number;
   /** `end` is 0 if there is no snapshot. `snapshotVoters` is null if the snapshot has no voters record. */
@@ -168,6 +170,8 @@ export type RaftEffect =
   | { kind: "installSnapshot"; end: number; epoch: number }
   /** No voter could take over, or the chosen one did not do so in time. */
   | { kind: "transferFailed" }
+  /** The quorum was rebuilt without this voter. It must stop, and take no further step. */
+  | { kind: "superseded" }
   /** `refusal` is null if the change was committed. */
   | { kind: "voterChangeEnded"; number: number; refusal: VoterRefusal | null }
   | { kind: "note"; level: "info" | "warn" | "error"; text: string; fields: Record<string, unknown> };

@@ -23,7 +23,9 @@ export function sendVoters(state: RaftState, toId: number): void {
 }
 
 export function onVoters(state: RaftState, message: RaftMessage): void {
-  const { commitEnd, payload, fromId } = message;
+  const { payload, fromId } = message;
+  // A node forgets its commit end when it restarts, but voters are recorded only after a first commit.
+  const commitEnd = state.log.end === 0 ? Math.max(1, message.commitEnd) : message.commitEnd;
   if (state.leaderId >= 0 || commitEnd <= (state.hint?.commitEnd ?? state.commitEnd)) return;
   try {
     const voters = decodeVoters(payload);

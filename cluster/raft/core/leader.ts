@@ -278,7 +278,7 @@ function onAccepted(state: RaftState, progress: FollowerProgress, message: RaftM
     agreedEnd <= end,
     `node ${progress.id} has committed metadata up to offset ${agreedEnd}, and this controller's ends at ` +
       `${end}: its metadata directory is new, or from an older backup. Start it with its latest one. ` +
-      "If most voters have lost theirs, restore the cluster from a backup",
+      "If most voters have lost theirs, run `ottla cluster recover` on a node that still has its own",
   );
   progress.acknowledged(durableEnd, state.round);
   progress.refusalsFromRound = Math.max(progress.refusalsFromRound, round + 1);

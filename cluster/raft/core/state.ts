@@ -5,6 +5,7 @@ import { limits } from "../../../base/limits.ts";
 import type { Codecs } from "../../../base/ports/codecs.ts";
 import { batch } from "../../../proto/batch/header.ts";
 import { walkBatches } from "../../../proto/batch/walk.ts";
+import { generationOf } from "../../../proto/peer/generations.ts";
 import type { RaftMessage } from "../../../proto/peer/peer-api.ts";
 import type {
   RaftCoreOptions,
@@ -79,6 +80,8 @@ export class RaftState {
   snapshot: SnapshotMark;
   commitEnd: number;
   readonly voters: VoterHistory;
+  /** The latest generation that this node knows of (generations.ts). */
+  generation: number;
 
   /** Follower: ticks since it heard a leader or voted. Leader: since it checked the quorum. */
   electionElapsed = 0;
@@ -155,6 +158,7 @@ export class RaftState {
     this.snapshot = options.snapshot;
     this.commitEnd = options.snapshot.end;
     this.agreedEnd = this.commitEnd;
+    this.generation = generationOf(this.commitEnd) + (options.rejoins === true ? 1 : 0);
     const recorded = options.snapshotVoters;
     this.voters = new VoterHistory(new VoterSet(recorded ?? options.configuredVoters), recorded !== null);
     this.findVoters();
@@ -177,7 +181,20 @@ export class RaftState {
   }
 
   get isVoter(): boolean {
-    return this.voterSet.has(this.nodeId, this.directoryId);
+    return !this.isOutdated && this.voterSet.has(this.nodeId, this.directoryId);
+  }
+
+  /** True until the snapshot of a later generation has replaced this node's log. */
+  get isOutdated(): boolean {
+    return generationOf(this.commitEnd) < this.generation;
+  }
+
+  /**
+   * True if this node's log is empty, although another node has shown that the cluster exists. Voters that
+   * have lost their disks must not found a second cluster, even if they are a majority.
+   */
+  get lacksHistory(): boolean {
+    return this.log.end === 0 && this.hint !== null;
   }
 
   /**
@@ -185,7 +202,7 @@ export class RaftState {
    * node may be the only one that can be elected (Raft dissertation 4.2.2).
    */
   get mayCampaign(): boolean {
-    if (!this.mayVote) return false;
+    if (!this.mayVote || this.isOutdated || this.lacksHistory) return false;
     if (this.isVoter) return true;
     const { voters, commitEnd, nodeId, directoryId } = this;
     return !voters.isCommitted(commitEnd) && voters.committed(commitEnd).has(nodeId, directoryId);

@@ -32,6 +32,7 @@ import {
   onSnapshotReceived,
   replyToOldLeader,
 } from "./follower.ts";
+import { checkGeneration } from "./generations.ts";
 import {
   advanceCommit,
   noteMessage,
@@ -75,8 +76,8 @@ export class RaftCore {
 
   /** The first message on a stream. */
   hello(toId: number): RaftMessage {
-    const { state } = this;
-    return state.message({ kind: "hello", toId, term: state.term, granted: state.mayVote });
+    const { term, commitEnd, mayVote } = this.state;
+    return this.state.message({ kind: "hello", toId, term, commitEnd, granted: mayVote });
   }
 
   step(event: RaftEvent): RaftEffect[] {
@@ -184,7 +185,10 @@ export class RaftCore {
     if (why !== null) {
       const fields = { kind: message.kind, from: message.fromId };
       state.note("warn", `ignoring a message: ${why}`, fields);
-    } else if (message.kind === "vote" || message.kind === "preVote") {
+      return;
+    }
+    if (!checkGeneration(state, message)) return;
+    if (message.kind === "vote" || message.kind === "preVote") {
       // Bypasses `receiveInTerm`, because a node that hears from a leader ignores a candidate's term.
       onVoteRequest(state, message);
       const isVoter = state.voterSet.has(message.fromId, message.fromDirectoryId);

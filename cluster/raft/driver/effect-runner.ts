@@ -24,6 +24,7 @@ interface EffectRunnerDeps {
   readonly snapshots: SnapshotExchange;
   onTimelineEvent(event: RaftTimelineEvent): void;
   onTransferFailed(): void;
+  onSuperseded(): void;
   onVoterChangeEnded(number: number, refusal: VoterRefusal | null): void;
 }
 
@@ -94,6 +95,9 @@ export class EffectRunner {
       case "transferFailed":
         this.deps.onTransferFailed();
         return null;
+      case "superseded":
+        this.deps.onSuperseded();
+        return null;
       case "voterChangeEnded":
         this.deps.onVoterChangeEnded(effect.number, effect.refusal);
         return null;
@@ -114,7 +118,8 @@ export class EffectRunner {
       `the leader lacks the metadata from offset ${offset} to ` +
         `${committedEnd}, which this node has committed ` +
         "and keeps. A majority of the voters has started with empty or older directories: start them with " +
-        "their latest ones, or restore all nodes from the same backup",
+        "their latest ones, or restore all nodes from the same backup. If their data is gone, stop " +
+        "them and run `ottla cluster recover` on this node",
     );
   }
 

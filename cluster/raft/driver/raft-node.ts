@@ -14,7 +14,9 @@ import { limits } from "../../../base/limits.ts";
 import type { Clock, Timer } from "../../../base/ports/clock.ts";
 import type { Env } from "../../../base/ports/env.ts";
 import { BrokerError } from "../../../proto/errors.ts";
+import { generationOf } from "../../../proto/peer/generations.ts";
 import type { PeerAddress, PeerStream, RaftMessage } from "../../../proto/peer/peer-api.ts";
+import { ForeignDirectoryError } from "../../log/directories/directory-identity.ts";
 import type { ReplicaLog } from "../../log/replica-log.ts";
 import { Pace } from "../../machine/pace.ts";
 import type { AppendResult, Journal } from "../../machine/state-machine.ts";
@@ -24,10 +26,11 @@ import { mergeAppends } from "../core/messages.ts";
 import { RaftCore } from "../core/step.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 import { EffectRunner } from "./effect-runner.ts";
+import { formerVoterText, markFormerVoter } from "./former-voter.ts";
 import { LeaderFitness, type Unfitness } from "./leader-fitness.ts";
 import { Proposals, TransferWaiters, VoterRequests } from "./pending-requests.ts";
 import { type RaftNodeOptions, type RaftTiming, raftTiming, ticksOf } from "./raft-settings.ts";
-import { RaftMetrics, type RaftStatus, statusOf } from "./raft-status.ts";
+import { contactOf, type QuorumContact, RaftMetrics, type RaftStatus, statusOf } from "./raft-status.ts";
 import { batchBaseAt, openStorage, type RaftStorage, trimLog } from "./raft-storage.ts";
 import { SnapshotExchange } from "./snapshot-store.ts";
 import { RaftTransport } from "./transport.ts";
@@ -102,9 +105,10 @@ export class RaftNode {
     const { env, options, log } = this;
     const { nodeId, directoryId, folder, events } = options;
     const storage = await openStorage({ env, folder, nodeId, directoryId, log });
-    if (this.isStopped) {
+    if (this.isStopped || storage.formerVoter === "refused") {
       await storage.snapshots.close();
-      return;
+      if (this.isStopped) return;
+      throw new ForeignDirectoryError(formerVoterText(folder));
     }
     const { snapshot } = storage;
     const running = this.assemble(storage);
@@ -198,12 +202,13 @@ export class RaftNode {
       snapshots,
       onTimelineEvent: (event) => options.onTimelineEvent?.(event),
       onTransferFailed: () => this.transferWaiters.settle(false),
+      onSuperseded: () => void this.superseded(),
       onVoterChangeEnded: (number, refusal) => this.voterRequests.ended(number, refusal),
     });
     return { core, runner, transport, twinCheck, applyQueue, voteWriter, snapshots };
   }
 
-  private makeCore({ hardState, snapshot }: RaftStorage): RaftCore {
+  private makeCore({ hardState, snapshot, formerVoter }: RaftStorage): RaftCore {
     const { env, options, log } = this;
     const { clusterId, nodeId, directoryId } = options;
     return new RaftCore({
@@ -215,6 +220,7 @@ export class RaftNode {
       codecs: env.codecs,
       versionMax: options.versionMax ?? 0,
       mayVote: options.mayVote !== false,
+      rejoins: formerVoter === "rejoins",
       ticks: ticksOf(this.timing),
       random: (below) => Math.floor(env.random.float() * below),
       configuredVoters: options.voters.map((voter) => ({ ...voter, directoryId: voter.directoryId ?? null })),
@@ -280,6 +286,11 @@ export class RaftNode {
     return statusOf(core.state, applyQueue.end, (id) =>
       transport.isWorking(id) ? transport.addressOf(id) : (this.addressesOf(id)[0] ?? null),
     );
+  }
+
+  /** Which voters this node can reach. Null before it has started. */
+  contact(): QuorumContact | null {
+    return this.running && contactOf(this.running.core.state, this.running.transport);
   }
 
   /** For PeerApi.raft: a peer has opened a stream. */
@@ -399,7 +410,10 @@ export class RaftNode {
     const { events, messages } = this;
     this.events = [];
     this.messages = [];
-    for (const message of mergeAppends(messages)) runner.step({ kind: "message", message });
+    for (const message of mergeAppends(messages)) {
+      runner.step({ kind: "message", message });
+      if (this.isStopped) return;
+    }
     for (const event of events) {
       runner.step(event);
       if (event.kind === "snapshotSaved") trimLog(this.log, event.end, event.trailing);
@@ -506,6 +520,14 @@ export class RaftNode {
   private lostLeadership(): void {
     this.proposals.lose("leadership was lost before the records were committed");
     this.transferWaiters.settle(true);
+  }
+
+  private async superseded(): Promise<void> {
+    const { env, folder } = this.options;
+    this.isStopped = true;
+    // Without the mark, the next process stops as soon as it hears from the recovered cluster.
+    await markFormerVoter(env.disk, folder, generationOf(this.log.end), "refused").catch(() => {});
+    this.clock.endOfTurn(() => env.host.halt(formerVoterText(folder)));
   }
 
   // ---- Errors ----

@@ -102,6 +102,39 @@ export function statusOf(
   };
 }
 
+interface VoterContact {
+  readonly id: number;
+  readonly host: string;
+  readonly port: number;
+  readonly state: "present" | "silent" | "otherDisk" | "noController";
+}
+
+export interface QuorumContact {
+  readonly voters: readonly VoterContact[];
+  /** The node waits for a later generation, whose voters it may not know. */
+  readonly isOutdated: boolean;
+}
+
+export function contactOf(
+  state: RaftState,
+  links: {
+    directoryOf(id: number): Uuid | null;
+    addressOf(id: number): { host: string; port: number } | null;
+  },
+): QuorumContact {
+  const stateOf = (id: number, recorded: Uuid | null): VoterContact["state"] => {
+    if (id === state.nodeId && !state.mayVote) return "noController";
+    const found = id === state.nodeId ? state.directoryId : links.directoryOf(id);
+    if (found === null) return "silent";
+    return recorded === null || recorded === found ? "present" : "otherDisk";
+  };
+  const voters = (state.hint ?? state.voterSet).voters.map((voter) => {
+    const { host, port } = links.addressOf(voter.id) ?? voter;
+    return { id: voter.id, host, port, state: stateOf(voter.id, voter.directoryId) };
+  });
+  return { voters, isOutdated: state.isOutdated };
+}
+
 export class RaftMetrics {
   private readonly term: Gauge;
   private readonly leads: Gauge;

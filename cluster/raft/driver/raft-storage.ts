@@ -3,9 +3,11 @@
 import type { Env } from "../../../base/ports/env.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import { batch } from "../../../proto/batch/header.ts";
+import { generationOf } from "../../../proto/peer/generations.ts";
 import { retryWhileDiskFull } from "../../log/durability/atomic-file.ts";
 import type { ReplicaLog } from "../../log/replica-log.ts";
 import type { HardState } from "../core/events.ts";
+import { type FormerVoterState, readFormerVoter } from "./former-voter.ts";
 import { type Snapshot, SnapshotStore } from "./snapshot-store.ts";
 import { VoteFile } from "./vote-file.ts";
 
@@ -14,6 +16,7 @@ export interface RaftStorage {
   readonly hardState: HardState;
   readonly snapshots: SnapshotStore;
   readonly snapshot: Snapshot | null;
+  readonly formerVoter: FormerVoterState | null;
 }
 
 /** Throws an Error if the files are inconsistent. */
@@ -43,7 +46,8 @@ export async function openStorage(options: {
     if (found === null) await retryWhileDiskFull(env.clock, () => voteFile.write(hardState));
     else await voteFile.syncFolder();
     alignLog(log, snapshot, folder);
-    return { voteFile, hardState, snapshots, snapshot };
+    const formerVoter = readFormerVoter(disk, folder, generationOf(log.end));
+    return { voteFile, hardState, snapshots, snapshot, formerVoter };
   } catch (error) {
     await snapshots.close();
     throw error;

@@ -54,6 +54,8 @@ export class RaftTransport {
   private readonly options: TransportOptions;
   private readonly links = new Map<number, VoterLink>();
   private readonly inbound = new Map<number, Inbound>();
+  /** The directory with which each voter last responded. */
+  private readonly directoryIds = new Map<number, string>();
   private inboundCount = 0;
   private lastLeaderId = -1;
   private isClosed = false;
@@ -103,6 +105,11 @@ export class RaftTransport {
 
   isWorking(id: number): boolean {
     return this.links.get(id)?.isWorking ?? false;
+  }
+
+  /** Null unless the stream to this voter works. */
+  directoryOf(id: number): string | null {
+    return this.isWorking(id) ? (this.directoryIds.get(id) ?? null) : null;
   }
 
   /** True if a message has arrived within `ms` on a stream that this voter has opened. */
@@ -191,6 +198,7 @@ export class RaftTransport {
       return false;
     }
     this.links.get(message.fromId)?.noteMessage();
+    if (this.links.has(message.fromId)) this.directoryIds.set(message.fromId, message.fromDirectoryId);
     if (message.kind === "append") this.lastLeaderId = message.fromId;
     if (!isEcho) this.options.onMessage(message);
     return true;

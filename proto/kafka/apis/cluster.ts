@@ -11,6 +11,8 @@ export const ApiVersions = defineApi("ApiVersions", {
   request: [
     field("clientSoftwareName", "string", "3+; ignorable"),
     field("clientSoftwareVersion", "string", "3+; ignorable"),
+    // An Ottla extension: which voters are missing. Without them, a broker may serve no other request.
+    field("asksForQuorum", "bool", "3+; tag 10000; ignorable; = false"),
   ],
   response: [
     field("errorCode", "int16", "0+"),
@@ -32,6 +34,7 @@ export const ApiVersions = defineApi("ApiVersions", {
       field("minVersionLevel", "int16", "3+"),
     ]),
     field("zkMigrationReady", "bool", "3+; tag 3; ignorable"),
+    field("quorumProblem", "string", "3+; tag 10000; ignorable"),
   ],
   errorResponse: (_, { code }) => ({ errorCode: code }),
 });

@@ -697,6 +697,8 @@ export interface ApiVersionsRequest {
   clientSoftwareName: string;
   /** Versions 3+. */
   clientSoftwareVersion: string;
+  /** Versions 3+. Default false. */
+  asksForQuorum: boolean;
 }
 
 export interface ApiVersionsResponse {
@@ -712,6 +714,8 @@ export interface ApiVersionsResponse {
   finalizedFeatures: ApiVersionsResponseFinalizedFeatureKey[];
   /** Versions 3+. */
   zkMigrationReady: boolean;
+  /** Versions 3+. */
+  quorumProblem: string;
 }
 
 export interface ApiVersionsResponseApiVersion {
