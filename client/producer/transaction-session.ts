@@ -236,7 +236,7 @@ export class TransactionSession implements SenderTransaction {
   async #end(isCommit: boolean, onDoubt?: () => void): Promise<void> {
     const { isNewProtocol } = this.#started!;
     const next = await this.#requests.end(this.#started!, isCommit, onDoubt).catch((error: unknown) => {
-      throw error;
+      throw hasBrokerCode(error, "INVALID_PRODUCER_ID_MAPPING") ? this.#fenceAsExpired(error) : error;
     });
     this.#usedAtMs = this.#env.clock.monotonicMs();
     // Without an identity, the next InitProducerId would pass for that of a new producer.
@@ -298,6 +298,7 @@ export class TransactionSession implements SenderTransaction {
     });
     // Apache Kafka treats an expired id like a new one, and returns another producer id.
     const keepsProducerId = present !== null && present.epoch < firstEpochNearEnd;
+    if (keepsProducerId && started.identity.producerId !== present.producerId) throw this.#fenceAsExpired();
     this.#started = started;
     this.#state = "ready";
     this.#usedAtMs = this.#env.clock.monotonicMs();
