@@ -60,6 +60,7 @@ const bugs: Readonly<Record<string, string>> = {
   "c-50": "a check overlooked an empty last segment after a power cut during retention",
   "operator-c-42": "a start without the metadata directory left a second copy, which a later start preferred",
   "operator-d27a-91": "a check expected a replica back that had been copied below a mount point",
+  "recovery-b-58": "a wiped node that had copied the old metadata was refused as a former voter",
   "outages-d27a-25": "a broker that could not connect to the transaction coordinators kept its leaderships",
 };
 

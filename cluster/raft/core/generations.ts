@@ -22,7 +22,7 @@ export function checkGeneration(state: RaftState, message: RaftMessage): boolean
   }
   // A recovery raises the term too, so this offset is not from a real generation.
   if (message.term < generation * perGeneration.epochs) return true;
-  const isFormerVoter = state.log.end > 0 && state.mayCampaign;
+  const isFormerVoter = state.log.end > 0 && state.isVoter;
   state.generation = generation;
   becomeFollower(state, state.term, -1);
   if (isFormerVoter) state.emit({ kind: "superseded" });
