@@ -36,6 +36,7 @@ import type { ControllerApi } from "./membership/controller-requests.ts";
 import { LeadershipCheck } from "./membership/leadership-check.ts";
 import type { PeerConnections } from "./membership/peer-connections.ts";
 import { PeerReachability } from "./membership/peer-reachability.ts";
+import { BrokerMonitoring } from "./monitoring/broker-monitoring.ts";
 import { connectionError } from "./peer/probe.ts";
 import type { NodeProblem, ProblemSource } from "./problems/node-problem.ts";
 import { BrokerSchemas } from "./schemas/broker-schemas.ts";
@@ -104,6 +105,7 @@ export class BrokerServer implements MetadataFollower {
   readonly markerWriter: MarkerWriter;
   readonly leadership: LeadershipCheck;
   readonly schemas: BrokerSchemas;
+  readonly monitoring: BrokerMonitoring;
   readonly handlers: GatedBroker;
   readonly reachability: PeerReachability;
   readonly #options: BrokerServerOptions;
@@ -141,6 +143,7 @@ export class BrokerServer implements MetadataFollower {
     const connect = (id: number) => connections.connect(id);
     const isBehind = (): boolean => !metadata.isCurrent;
     this.groups = createGroupCoordinator({ env, nodeId, settings, replicas, image, isBehind });
+    this.monitoring = new BrokerMonitoring({ ...env, nodeId, replicas, groups: this.groups, image, connect });
     const producerIds = new ProducerIds(controller);
     const partition: ReplicaSet["partition"] = (topicId, index) => replicas.partition(topicId, index);
     const markerWriter = new MarkerWriter({ nodeId, groups: this.groups, image, partition, connect });
@@ -371,6 +374,7 @@ export class BrokerServer implements MetadataFollower {
     this.#diskTrouble.stop();
     this.reachability.stop();
     this.schemas.stop();
+    this.monitoring.stop();
     for (const rounds of this.#rounds) rounds.stop();
     for (const cleaner of this.#cleaners) cleaner.stop();
     this.#assignments.stop();

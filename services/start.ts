@@ -229,7 +229,10 @@ async function openListeners(
         notReady,
         warnings: () => [...node.problems.warnings(), ...(extras?.warnings() ?? [])],
         connectionsMax: openFiles.httpConnectionsMax,
-        metrics: () => env.metrics.expose(),
+        metrics: async () => {
+          await node.brokerServer?.monitoring.beforeScrape();
+          return env.metrics.expose();
+        },
         timeline: node.timeline.source(node.incarnationId),
         onRefused: (limit) => refusals.add({ limit }),
       })

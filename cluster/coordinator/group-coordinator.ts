@@ -9,7 +9,7 @@ import type { MetadataImage } from "../metadata/image.ts";
 import { offsetsTopic } from "../metadata/internal-topics.ts";
 import { forgetUnusedRegexes } from "./consumer/regexes.ts";
 import { type CoordinatorSettings, heartbeatIntervalFor } from "./coordinator-settings.ts";
-import { GroupMetrics, type ReadableOffsets } from "./group-metrics.ts";
+import { GroupMetrics } from "./group-metrics.ts";
 import { GroupShard } from "./group-shard.ts";
 import type { GroupContext } from "./group-store.ts";
 import { LedShards } from "./shard/led-shards.ts";
@@ -29,8 +29,6 @@ interface CoordinatorDeps {
   readonly settings: CoordinatorSettings;
   readonly halt: (reason: string) => never;
   image(): MetadataImage;
-  /** Null if this broker has no replica of the partition. */
-  readableOffsets(topic: string, partition: number): ReadableOffsets | null;
   /** Null if this broker does not lead the partition. */
   ledLog(topicId: string, partition: number): LedLog | null;
 }
@@ -51,9 +49,8 @@ export class GroupCoordinator {
     this.#log = log;
     this.#settings = settings;
     this.#metrics = new GroupMetrics(deps.metrics, {
-      groups: () => this.#committedGroups(),
+      groups: () => this.committedGroups(),
       states: () => this.#groupStates(),
-      readableOffsets: (topic, partition) => deps.readableOffsets(topic, partition),
     });
     this.#shards = new LedShards({
       nodeId,
@@ -173,12 +170,12 @@ export class GroupCoordinator {
       if (this.#isStopped) return;
       await offsets.expire();
     }
-    forgetUnusedRegexes(this.#committedGroups());
+    forgetUnusedRegexes(this.committedGroups());
   }
 
   // ---- For metrics ----
 
-  *#committedGroups(): Generator<GroupImage> {
+  *committedGroups(): Generator<GroupImage> {
     for (const { store } of this.#shards.loaded()) yield* store.committed.values();
   }
 

@@ -133,8 +133,10 @@ export class LeaderState {
     return this.#committed.isr.length < this.minInsyncReplicas;
   }
 
+  /** As in Kafka, replicas that a reassignment is still adding do not count as missing. */
   get isUnderReplicated(): boolean {
-    return this.#committed.isr.length < this.#committed.replicas.length;
+    const { isr, replicas, adding } = this.#committed;
+    return isr.length < replicas.length - adding.length;
   }
 
   get isAddingReplicas(): boolean {

@@ -11,6 +11,8 @@ import type {
   ForwardResponse,
   LeaderEpochsRequest,
   LeaderEpochsResponse,
+  PartitionLagsRequest,
+  PartitionLagsResponse,
   PullData,
   PullPositions,
   RaftMessage,
@@ -69,6 +71,7 @@ interface UnaryApi {
   addTxnPartitions(request: TxnPartitionsRequest): Promise<TxnPartitionsResponse>;
   writeTxnMarkers(request: TxnMarkersRequest): Promise<TxnMarkersResponse>;
   leaderEpochs(request: LeaderEpochsRequest): Promise<LeaderEpochsResponse>;
+  partitionLags(request: PartitionLagsRequest): Promise<PartitionLagsResponse>;
   readSchemas(request: SchemaReadRequest): Promise<SchemaReadResponse>;
   writeSchemas(request: SchemaWriteRequest): Promise<SchemaWriteResponse>;
 }

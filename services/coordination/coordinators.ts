@@ -63,11 +63,6 @@ export function createGroupCoordinator(options: {
     settings,
     halt: (reason) => env.host.halt(reason),
     image,
-    readableOffsets: (topicName, index) => {
-      const topicId = image().topicIdsByName.get(topicName);
-      const partition = topicId === undefined ? undefined : replicas.partition(topicId, index);
-      return partition === undefined || partition.role === "offline" ? null : partition;
-    },
     ledLog: (topicId, index) => ledLogOf(replicas, topicId, index, isBehind),
   });
 }

@@ -37,6 +37,7 @@ interface PeersBroker {
   readonly transactionPartitions: Pick<TransactionPartitions, "serve">;
   readonly markerWriter: Pick<MarkerWriter, "write">;
   readonly leadership: Pick<LeadershipCheck, "serve">;
+  readonly monitoring: Pick<PeerApi, "partitionLags">;
   readonly schemas: Pick<PeerApi, "readSchemas" | "writeSchemas">;
 }
 
@@ -65,6 +66,7 @@ export function peerApi(node: {
     addTxnPartitions: async (request) => requireBroker().transactionPartitions.serve(request),
     writeTxnMarkers: async (request) => requireBroker().markerWriter.write(request),
     leaderEpochs: async (request) => requireBroker().leadership.serve(request),
+    partitionLags: async (request) => requireBroker().monitoring.partitionLags(request),
     readSchemas: async (request) => requireBroker().schemas.readSchemas(request),
     writeSchemas: async (request) => requireBroker().schemas.writeSchemas(request),
     session: (stream) => (controller === null ? refuse(stream) : controller.session(stream)),

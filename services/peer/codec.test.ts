@@ -27,7 +27,9 @@ const sameTypes: [
   Same<tables.TxnMarkersRequest, api.TxnMarkersRequest>,
   Same<tables.TxnMarkersResponse, api.TxnMarkersResponse>,
   Same<tables.LeaderEpochsRequest, api.LeaderEpochsRequest>,
+  Same<tables.PartitionLagsRequest, api.PartitionLagsRequest>,
   Same<tables.LeaderEpochsResponse, api.LeaderEpochsResponse>,
+  Same<tables.PartitionLagsResponse, api.PartitionLagsResponse>,
   Same<tables.SchemaReadRequest, api.SchemaReadRequest>,
   Same<tables.SchemaReadResponse, api.SchemaReadResponse>,
   Same<tables.SchemaWriteRequest, api.SchemaWriteRequest>,
@@ -40,6 +42,8 @@ const sameTypes: [
   Same<tables.PullPositions, api.PullPositions>,
   Same<tables.PullData, api.PullData>,
 ] = [
+  true,
+  true,
   true,
   true,
   true,

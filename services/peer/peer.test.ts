@@ -53,6 +53,7 @@ async function serve(
     addTxnPartitions: refuse,
     writeTxnMarkers: refuse,
     leaderEpochs: refuse,
+    partitionLags: refuse,
     readSchemas: refuse,
     writeSchemas: refuse,
     session: refuse,

@@ -91,6 +91,11 @@ export class DiskSpace {
     metrics.observed("ottla_log_dir_free_bytes", "Free space of a log directory", labels, each("freeBytes"));
     const help = "0: the disk has room; 1: producers are refused; 2: consumer groups too";
     metrics.observed("ottla_log_dir_full", help, labels, each("level"));
+    const totalHelp = "Size of the disk of a log directory";
+    metrics.observed("ottla_log_dir_total_bytes", totalHelp, labels, () => this.#diskSizes());
+    metrics.observed("ottla_log_dir_offline", "1 if a log directory has failed or is missing", labels, () =>
+      this.#options.paths.map((directory) => ({ labels: { directory }, value: working(directory) ? 0 : 1 })),
+    );
     const check = (): void => {
       for (const path of this.#options.paths) {
         const directory = working(path);
@@ -113,6 +118,16 @@ export class DiskSpace {
   /** At most one for each directory. */
   problems(): NodeProblem[] {
     return [...this.#states.values()].flatMap(({ problem }) => problem ?? []);
+  }
+
+  *#diskSizes(): Generator<Observation> {
+    for (const directory of this.#states.keys()) {
+      try {
+        yield { labels: { directory }, value: this.#options.env.disk.totalBytes(directory) };
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error;
+      }
+    }
   }
 
   #check(path: string, { lastRefusal: refusal, syncStalledMs }: DirectoryWrites): void {

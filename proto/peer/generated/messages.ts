@@ -560,6 +560,62 @@ export const schemaWriteResponseTable: MessageTable<SchemaWriteResponse> = {
   ],
 };
 
+export interface LagQuery {
+  topicId: string;
+  partition: number;
+  /** The offsets that groups have committed. */
+  offsets: number[];
+}
+
+export const lagQueryTable: MessageTable<LagQuery> = {
+  name: "LagQuery",
+  fields: [
+    { id: 1, name: "topicId", type: "string" },
+    { id: 2, name: "partition", type: "uint32" },
+    { id: 3, name: "offsets", type: "sint64", repeated: true },
+  ],
+};
+
+export interface PartitionLagsRequest {
+  partitions: LagQuery[];
+}
+
+export const partitionLagsRequestTable: MessageTable<PartitionLagsRequest> = {
+  name: "PartitionLagsRequest",
+  fields: [
+    { id: 1, name: "partitions", type: lagQueryTable, repeated: true },
+  ],
+};
+
+export interface PartitionLag {
+  logStartOffset: number;
+  /** -1 if the broker has no working replica. */
+  highWatermark: number;
+  /** For each offset of the query, how long the first record from there on has been waiting. */
+  waitedSeconds: number[];
+}
+
+export const partitionLagTable: MessageTable<PartitionLag> = {
+  name: "PartitionLag",
+  fields: [
+    { id: 1, name: "logStartOffset", type: "sint64" },
+    { id: 2, name: "highWatermark", type: "sint64" },
+    { id: 3, name: "waitedSeconds", type: "uint32", repeated: true },
+  ],
+};
+
+/** In the order of the request. */
+export interface PartitionLagsResponse {
+  partitions: PartitionLag[];
+}
+
+export const partitionLagsResponseTable: MessageTable<PartitionLagsResponse> = {
+  name: "PartitionLagsResponse",
+  fields: [
+    { id: 1, name: "partitions", type: partitionLagTable, repeated: true },
+  ],
+};
+
 export interface CallRequest {
   /** Unique within the stream. */
   id: number;

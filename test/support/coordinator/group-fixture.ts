@@ -163,7 +163,6 @@ export class GroupFixture {
       },
       image: () => this.#image(),
       ledLog: () => this.#ledLog,
-      readableOffsets: () => null,
     });
   }
 

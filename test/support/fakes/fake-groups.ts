@@ -168,7 +168,6 @@ export class FakeGroups {
       },
       image: () => this.#image,
       ledLog: () => partition.lead(),
-      readableOffsets: () => null,
     });
     this.#started = { env, coordinator };
     coordinator.imageChanged();

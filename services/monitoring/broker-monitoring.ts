@@ -1,0 +1,49 @@
+// shell: the metrics that span several parts of a broker: consumer lag and log sizes.
+//
+// Only a group's coordinator knows its offsets, and only a partition's replicas know its end. So for a
+// scrape, the coordinator (GroupLags) asks one in-sync replica of each partition (ReplicaLags), in one call
+// per broker.
+import type { Observation } from "../../base/ports/metrics.ts";
+import type { Partition } from "../../cluster/replication/partition.ts";
+import type { ReplicaSet } from "../../cluster/replication/replica-set.ts";
+import type { PartitionLagsRequest, PartitionLagsResponse } from "../../proto/peer/peer-api.ts";
+import { GroupLags, type GroupLagsDeps } from "./group-lags.ts";
+import { ReplicaLags } from "./replica-lags.ts";
+
+const namedTopicsMax = 500;
+
+export class BrokerMonitoring {
+  readonly #replicaLags: ReplicaLags;
+  readonly #groupLags: GroupLags;
+
+  constructor(deps: GroupLagsDeps & { readonly replicas: ReplicaSet }) {
+    const { clock, metrics, nodeId, replicas } = deps;
+    this.#replicaLags = new ReplicaLags(clock, replicas);
+    this.#groupLags = new GroupLags({ ...deps, connect: (id) => (id === nodeId ? this : deps.connect(id)) });
+    const help = "Size of a topic's replicas on this broker";
+    metrics.observed("ottla_log_size_bytes", help, ["topic"], () => logSizes(replicas.partitions()));
+  }
+
+  beforeScrape(): Promise<void> {
+    return this.#groupLags.refresh();
+  }
+
+  partitionLags(request: PartitionLagsRequest): Promise<PartitionLagsResponse> {
+    return this.#replicaLags.serve(request);
+  }
+
+  stop(): void {
+    this.#replicaLags.stop();
+  }
+}
+
+/** The largest topics by name, and the rest as "other". */
+export function logSizes(replicas: Iterable<Partition>): Observation[] {
+  const sizes = new Map<string, number>();
+  const add = (topic: string, bytes: number): void => void sizes.set(topic, (sizes.get(topic) ?? 0) + bytes);
+  for (const one of replicas) if (one.role !== "offline") add(one.id.topicName, one.log.sizeBytes);
+  const ranked = [...sizes].sort(([, one], [, other]) => other - one);
+  sizes.clear();
+  for (const [rank, [topic, bytes]] of ranked.entries()) add(rank < namedTopicsMax ? topic : "other", bytes);
+  return [...sizes].map(([topic, value]) => ({ labels: { topic }, value }));
+}
