@@ -424,6 +424,13 @@ export const parts: readonly Part[] = [
     covers: ["deploy/helm/", "cli/failover/", "test/kubernetes/"],
   },
   {
+    name: "monitoring",
+    about: "consumer lag on real clusters; the alerts and the dashboard in a real Prometheus",
+    files: ["test/monitoring/*.test.ts"],
+    needs: ["helm", "prometheus"],
+    covers: ["services/monitoring/", "deploy/monitoring/", "deploy/helm/", "test/monitoring/"],
+  },
+  {
     name: "regression-seeds",
     about: "simulated clusters on all seeds that once found a bug",
     files: ["test/sim/regression-seeds.test.ts"],

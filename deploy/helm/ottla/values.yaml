@@ -199,6 +199,19 @@ metrics:
     enabled: false
     interval: 15s
     labels: {}
+  # Alerts for this release, as a PrometheusRule. See docs/operate/alerts.md.
+  rules:
+    enabled: false
+    labels: {}
+    # Names of alerts to leave out.
+    disabled: []
+    # Where you host Ottla's docs folder. Each alert's runbook_url starts with it.
+    docsUrl: ""
+  # A Grafana dashboard, as a ConfigMap with the label grafana_dashboard=1 that Grafana's sidecar looks for.
+  dashboard:
+    enabled: false
+    labels: {}
+    annotations: {}
 
 # Restricts the peer port to this cluster's pods. Without security.enabled, nothing else protects it.
 networkPolicy:

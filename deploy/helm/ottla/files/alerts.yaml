@@ -1,0 +1,232 @@
+# Prometheus alert rules for Ottla. The chart and compose.monitoring.yaml both read this file, and any other Prometheus
+# can too. docs/operate/alerts.md has the remedies, and the labels that the targets need.
+#
+# Every selector must contain ottla_cluster!="", which the chart narrows to its own release.
+groups:
+  - name: ottla
+    rules:
+      - alert: OttlaNoController
+        expr: |-
+          count by (ottla_cluster) (up{ottla_cluster!="", ottla_role="node"})
+            unless on (ottla_cluster) kafka_controller_kafkacontroller_activecontrollercount{ottla_cluster!=""} == 1
+          or max by (ottla_cluster) (absent(up{ottla_cluster!="", ottla_role="node"}))
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No node reports that it is the active controller.'
+          description: "Start the voters that `ottla cluster status` names. If most are gone for good, follow docs/operate/recovery.md."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlanocontroller'
+
+      # A controller that is cut off keeps its last counts, so only the active one is believed.
+      - alert: OttlaPartitionsOffline
+        expr: |-
+          max by (ottla_cluster) (
+            kafka_controller_kafkacontroller_offlinepartitionscount{ottla_cluster!=""}
+            and kafka_controller_kafkacontroller_activecontrollercount{ottla_cluster!=""} == 1
+          ) > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $value }} partitions have no leader.'
+          description: "Run `ottla cluster status`, and start a broker that has their replicas."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlapartitionsoffline'
+
+      - alert: OttlaWritesFailing
+        expr: |-
+          kafka_server_replicamanager_underminisrpartitioncount{ottla_cluster!=""} > 0
+          or ottla_node_problems{ottla_cluster!="", kind="commits-stalled"} > 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Writes with acks=all fail or hang on {{ or $labels.pod $labels.instance }}.'
+          description: "Run `ottla cluster status`, and bring the missing or slow replicas back."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlawritesfailing'
+
+      - alert: OttlaDiskFull
+        expr: |-
+          ottla_log_dir_full{ottla_cluster!=""} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.directory }} on {{ or $labels.pod $labels.instance }} is full, and refuses producers.'
+          description: "Enlarge the disk, delete records, or lower the retention."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottladiskfull'
+
+      - alert: OttlaDiskFilling
+        expr: |-
+          ottla_log_dir_free_bytes{ottla_cluster!=""} / ottla_log_dir_total_bytes{ottla_cluster!=""} < 0.1
+          or ottla_log_dir_free_bytes{ottla_cluster!=""} / ottla_log_dir_total_bytes{ottla_cluster!=""} < 0.3
+            and predict_linear(ottla_log_dir_free_bytes{ottla_cluster!=""}[6h], 24 * 3600) < 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.directory }} on {{ or $labels.pod $labels.instance }} has {{ $value | humanizePercentage }} of its disk left.'
+          description: "Enlarge the disk, lower the retention, or add a broker."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottladiskfilling'
+
+      - alert: OttlaLogDirectoryOffline
+        expr: |-
+          ottla_log_dir_offline{ottla_cluster!=""} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.directory }} on {{ or $labels.pod $labels.instance }} has failed or is missing.'
+          description: "Repair or replace the disk, and restart the broker."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlalogdirectoryoffline'
+
+      # Extra brokers stop with their node, and some of their ports may be unused.
+      - alert: OttlaProcessDown
+        expr: |-
+          up{ottla_cluster!="", ottla_role=~"node|connect"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Prometheus cannot scrape {{ or $labels.pod $labels.instance }}.'
+          description: "Read its log and start it. If it runs, read the error on Prometheus' targets page."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaprocessdown'
+
+      - alert: OttlaProcessRestarting
+        expr: |-
+          changes(process_start_time_seconds{ottla_cluster!="", ottla_role=~"node|connect"}[30m]) > 4
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.pod $labels.instance }} has restarted {{ $value }} times in 30 minutes.'
+          description: "Read the end of its previous log, and check its memory limit."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaprocessrestarting'
+
+      # During a rolling restart, some broker is nearly always away. The last line waits for its end.
+      - alert: OttlaBrokerMissing
+        expr: |-
+          max by (ottla_cluster) (
+            kafka_controller_kafkacontroller_fencedbrokercount{ottla_cluster!=""}
+            and kafka_controller_kafkacontroller_activecontrollercount{ottla_cluster!=""} == 1
+          ) > 0
+          unless on (ottla_cluster) time() - process_start_time_seconds{ottla_cluster!="", ottla_role="node"} < 300
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} registered brokers are stopped or cut off.'
+          description: "Run `ottla cluster status`, and start, replace or remove them."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlabrokermissing'
+
+      - alert: OttlaUnderReplicated
+        expr: |-
+          sum by (ottla_cluster) (kafka_server_replicamanager_underreplicatedpartitions{ottla_cluster!=""}) > 0
+          unless on (ottla_cluster) time() - process_start_time_seconds{ottla_cluster!="", ottla_role="node"} < 300
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} partitions have replicas that are out of sync.'
+          description: "Stop no other broker. Run `ottla cluster status`, and check the disk and network of the one that is behind."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaunderreplicated'
+
+      - alert: OttlaUncleanElection
+        expr: |-
+          sum by (ottla_cluster) (
+            increase(kafka_controller_controllerstats_uncleanleaderelections_total{ottla_cluster!=""}[1h])
+          ) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'A replica that may lack acknowledged records has become a leader.'
+          description: "Find the partition in the controller's log, and have its producers resend what is missing."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlauncleanelection'
+
+      # The excluded kinds need no action, or have alerts of their own.
+      - alert: OttlaNodeProblem
+        expr: |-
+          ottla_node_problems{ottla_cluster!="", kind!~"logs-set-aside|directory-outdated",
+            kind!~"no-quorum|below-min-isr|commits-stalled|disk-full|directory-failed|directory-missing"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.pod $labels.instance }} reports {{ $labels.kind }}.'
+          description: "`ottla cluster status` prints the details and the remedy."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlanodeproblem'
+
+      - alert: OttlaMemoryHigh
+        expr: |-
+          process_resident_memory_bytes{ottla_cluster!=""} / ottla_memory_limit_bytes{ottla_cluster!=""} > 0.9
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.pod $labels.instance }} uses {{ $value | humanizePercentage }} of its memory.'
+          description: "Raise its memory limit, or add a broker."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlamemoryhigh'
+
+      - alert: OttlaCertificateExpiring
+        expr: |-
+          min by (ottla_cluster, listener) (ottla_tls_certificate_expiry_days{ottla_cluster!="", store="key"}) < 14
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A certificate of listener {{ $labels.listener }} expires in {{ $value | printf "%.0f" }} days.'
+          description: "Renew it, and replace its file."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlacertificateexpiring'
+
+      - alert: OttlaTransactionStuck
+        expr: |-
+          ottla_transactions_oldest_open_seconds{ottla_cluster!=""} > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A transaction has been open for {{ $value | humanizeDuration }}, and blocks read_committed consumers.'
+          description: "Find it with `ottla cluster status`, and check its producer and its partitions."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlatransactionstuck'
+
+      - alert: OttlaGroupLagging
+        expr: |-
+          max by (ottla_cluster, consumergroup) (ottla_groups_lag_seconds{ottla_cluster!=""}) > 600
+          and max by (ottla_cluster, consumergroup) (kafka_consumergroup_members{ottla_cluster!=""}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Group {{ $labels.consumergroup }} is {{ $value | humanizeDuration }} behind.'
+          description: "Find the partitions with `ottla group lag`. Repair their consumer, or add consumers."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlagrouplagging'
+
+      # Only groups that had members for three of the last six hours: no batch jobs, and no abandoned groups.
+      - alert: OttlaGroupStopped
+        expr: |-
+          max by (ottla_cluster, consumergroup) (ottla_groups_lag_seconds{ottla_cluster!=""}) > 600
+          and max by (ottla_cluster, consumergroup) (kafka_consumergroup_members{ottla_cluster!=""}) == 0
+          and count_over_time((
+            max by (ottla_cluster, consumergroup) (kafka_consumergroup_members{ottla_cluster!=""}) > 0
+          )[6h:10m]) > 18
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Group {{ $labels.consumergroup }} has lost all its members, and records are waiting.'
+          description: "Start its consumers, or run `ottla group delete` if it is retired."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlagroupstopped'
+
+      - alert: OttlaGroupLagUnknown
+        expr: |-
+          count by (ottla_cluster) (ottla_groups_lag_unknown_partitions{ottla_cluster!=""})
+          unless on (ottla_cluster) time() - process_start_time_seconds{ottla_cluster!="", ottla_role="node"} < 300
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The lag of {{ $value }} groups is unknown, so no alert covers them.'
+          description: "Repair the offline partitions or unreachable brokers in `ottla cluster status`, or finish the upgrade."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlagrouplagunknown'
+
+      # A failed task runs briefly at each automatic restart.
+      - alert: OttlaConnectTaskFailed
+        expr: |-
+          sum by (ottla_cluster) (max_over_time(kafka_connect_worker_failed_task_count{ottla_cluster!=""}[1m])) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} Connect tasks have failed.'
+          description: "Fix the cause that `ottla connect status` shows, and run `ottla connect restart`."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaconnecttaskfailed'
+
+      - alert: OttlaConnectorFlagged
+        expr: |-
+          max by (ottla_cluster, connector) (kafka_connect_connector_flag_count{ottla_cluster!=""}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Connector {{ $labels.connector }} has flagged data that needs repair.'
+          description: "Run the repair command that `ottla connect status` shows."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaconnectorflagged'

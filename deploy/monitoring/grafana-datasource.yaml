@@ -1,0 +1,4 @@
+# Connects Grafana to the Prometheus of compose.monitoring.yaml.
+apiVersion: 1
+datasources:
+  - { name: Prometheus, type: prometheus, access: proxy, url: "http://prometheus:9090", isDefault: true }

@@ -1,0 +1,30 @@
+# Prometheus in compose.monitoring-secure.yaml.
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+  external_labels:
+    # The start of each alert's runbook_url.
+    ottla_docs: ${OTTLA_DOCS_URL}
+
+rule_files: [alerts.yaml]
+
+# To be notified, name your Alertmanager:
+# alerting:
+#   alertmanagers: [{ static_configs: [{ targets: ["alertmanager:9093"] }] }]
+
+scrape_configs:
+  - job_name: ottla
+    scheme: https
+    tls_config: { ca_file: ca.pem }
+    authorization: { credentials_file: metrics.token }
+    static_configs:
+      - targets: ["ottla-1:8080", "ottla-2:8080", "ottla-3:8080"]
+        labels: { ottla_cluster: ottla, ottla_role: node }
+
+  # The workers of compose.connect.yaml, if there are any. Add the login that you gave their REST API.
+  - job_name: ottla-connect
+    dns_sd_configs:
+      - { names: [connect], type: A, port: 8083 }
+    relabel_configs:
+      - { target_label: ottla_cluster, replacement: ottla }
+      - { target_label: ottla_role, replacement: connect }

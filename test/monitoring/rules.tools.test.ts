@@ -1,0 +1,204 @@
+// test: the alert rules over hours of made-up series, evaluated by promtool, and how Helm and Compose ship
+// them.
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it } from "vitest";
+import { missingHelm, rendered, template } from "../deploy/chart.ts";
+import { run } from "../deploy/tools.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { temporaryFolder } from "../process/running-cluster.ts";
+import {
+  dashboard,
+  deploy,
+  type Labels,
+  missingPrometheus,
+  type Rule,
+  readDeployed,
+  rules,
+} from "./prometheus.ts";
+
+/** Each series, with its value in each minute. */
+type History = Record<string, (minute: number) => number>;
+
+const minutes = 300;
+const controller = "kafka_controller_kafkacontroller_";
+const underReplicated = "kafka_server_replicamanager_underreplicatedpartitions";
+const of = (name: string, labels: Labels = {}): string => {
+  const all = Object.entries({ ottla_cluster: "a", ottla_role: "node", instance: "0", ...labels });
+  return `${name}{${all.map(([label, value]) => `${label}="${value}"`)}}`;
+};
+const healthy: History = { [of("up")]: () => 1, [of(`${controller}activecontrollercount`)]: () => 1 };
+
+/** `expected` has all alerts that fire at any time, which must be those of `cluster`. */
+function expectAlerts(history: History, expected: string[], { used = rules, cluster = "a" } = {}): void {
+  using folder = temporaryFolder("ottla-rules-");
+  const test = {
+    interval: "1m",
+    input_series: Object.entries({ ...healthy, ...history }).map(([series, valueAt]) => ({
+      series,
+      values: Array.from({ length: minutes + 1 }, (_, minute) => valueAt(minute)).join(" "),
+    })),
+    promql_expr_test: [
+      {
+        expr: 'max by (alertname, ottla_cluster) (max_over_time(ALERTS{alertstate="firing"}[1d]))',
+        eval_time: `${minutes}m`,
+        exp_samples: expected.map((name) => ({
+          labels: `{alertname="Ottla${name}", ottla_cluster="${cluster}"}`,
+          value: 1,
+        })),
+      },
+    ],
+  };
+  writeFileSync(join(folder.path, "rules"), JSON.stringify({ groups: [{ name: "ottla", rules: used }] }));
+  writeFileSync(join(folder.path, "test"), JSON.stringify({ rule_files: ["rules"], tests: [test] }));
+  const { status, stdout, stderr } = run("promtool", ["test", "rules", join(folder.path, "test")]);
+  expect(status, stdout + stderr).toBe(0);
+}
+
+/** From minute 30 on, twelve nodes are each away for four minutes. The last returns in minute `endsAt`. */
+function rollingRestart(endsAt: number): History {
+  const isRolling = (minute: number): number => Number(minute >= 30 && minute < endsAt);
+  const history: History = {
+    [of(underReplicated)]: isRolling,
+    [of(`${controller}fencedbrokercount`)]: isRolling,
+  };
+  for (let node = 1; node <= 12; node++) {
+    const labels = { instance: String(node) };
+    const back = node === 12 ? endsAt : 30 + 4 * node;
+    history[of("up", labels)] = (minute) => Number(minute < 26 + 4 * node || minute >= back);
+    history[of("process_start_time_seconds", labels)] = (minute) => (minute < back ? 0 : back * 60);
+  }
+  return history;
+}
+
+const groupThatLeavesAt = (left: number): History => ({
+  [of("kafka_consumergroup_members", { consumergroup: "g" })]: (minute) => Number(minute < left),
+  [of("ottla_groups_lag_seconds", { consumergroup: "g" })]: (minute) => 60 * Math.max(0, minute - left),
+});
+
+const disk = (free: History[string]): History => ({
+  [of("ottla_log_dir_free_bytes")]: free,
+  [of("ottla_log_dir_total_bytes")]: () => 2_000,
+});
+
+describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () => {
+  it.each<[string, History, string[]]>([
+    ["a rolling restart of 48 minutes", rollingRestart(78), []],
+    [
+      "a rolling restart that gets stuck",
+      rollingRestart(120),
+      ["ProcessDown", "BrokerMissing", "UnderReplicated"],
+    ],
+    ["a job that ran for an hour", groupThatLeavesAt(60), []],
+    ["a service that has stopped", groupThatLeavesAt(240), ["GroupStopped"]],
+    ["a disk that stays 80% full", disk(() => 400), []],
+    ["a disk that fills", disk((minute) => 800 - minute), ["DiskFilling"]],
+    ["an unused port of an extra broker", { [of("up", { ottla_role: "extra-broker" })]: () => 0 }, []],
+    [
+      "the counts of a former controller",
+      { [of(`${controller}offlinepartitionscount`, { instance: "1" })]: () => 5 },
+      [],
+    ],
+    ["a note", { [of("ottla_node_problems", { kind: "logs-set-aside" })]: () => 1 }, []],
+    ["a hung disk", { [of("ottla_node_problems", { kind: "disk-hung" })]: () => 1 }, ["NodeProblem"]],
+    [
+      "a crash loop",
+      { [of("process_start_time_seconds")]: (minute) => 180 * Math.floor(minute / 3) },
+      ["ProcessRestarting"],
+    ],
+    [
+      "an unclean election",
+      {
+        [of("kafka_controller_controllerstats_uncleanleaderelections_total")]: (minute) => Number(minute > 9),
+      },
+      ["UncleanElection"],
+    ],
+    [
+      "little memory",
+      { [of("process_resident_memory_bytes")]: () => 95, [of("ottla_memory_limit_bytes")]: () => 100 },
+      ["MemoryHigh"],
+    ],
+  ])("%s", (_, history, expected) => expectAlerts(history, expected));
+
+  it("one cluster's controller and restart hide nothing in another", () => {
+    const other = { ottla_cluster: "b" };
+    const history: History = {
+      [of("up", other)]: () => 1,
+      [of(underReplicated, other)]: (minute) => Number(minute > 40 && minute < 70),
+    };
+    expectAlerts({ ...rollingRestart(78), ...history }, ["NoController", "UnderReplicated"], {
+      cluster: "b",
+    });
+  });
+});
+
+it("every alert selects by cluster, and has its remedy in the manual", () => {
+  const page = readFileSync(join(deploy, "../docs/operate/alerts.md"), "utf8");
+  expect(page.match(/(?<=^### ).*/gm)).toEqual(rules.map(({ alert }) => alert));
+  for (const { alert, expr, annotations } of rules) {
+    expect(annotations.runbook_url).toContain(`/operate/alerts.md#${alert.toLowerCase()}`);
+    expect(expr).not.toMatch(/\{(?!ottla_cluster!="")/);
+  }
+});
+
+it("Compose mounts files that exist, and its two configurations differ only in the login", () => {
+  const { prometheus, grafana } = readDeployed("compose.monitoring.yaml").services;
+  const sources = [...prometheus.volumes, ...grafana.volumes].map((one) => one.split(":")[0]);
+  expect(sources.filter((one) => !existsSync(join(deploy, one)))).toEqual(["prometheus"]);
+  const secure = readDeployed("monitoring/prometheus-secure.yaml");
+  for (const key of ["scheme", "tls_config", "authorization"]) delete secure.scrape_configs[0][key];
+  expect(secure).toEqual(readDeployed("monitoring/prometheus.yaml"));
+});
+
+describe("the chart", { timeout: 60_000, ...skipWhen(missingHelm ?? missingPrometheus) }, () => {
+  const on = { enabled: true };
+  const cluster = "streams/events-ottla";
+  const rulesOf = (values: object): Rule[] =>
+    rendered({ metrics: { serviceMonitor: on, rules: { ...on, ...values } } }).one("PrometheusRule").spec
+      .groups[0].rules;
+
+  it("alerts on its own release only, also when all its pods are gone", () => {
+    expectAlerts(rollingRestart(120), ["NoController"], { used: rulesOf({}), cluster });
+  });
+
+  it("labels nodes, extra brokers and workers", () => {
+    const monitors = rendered({ metrics: { serviceMonitor: on }, brokersPerNode: 2, connect: on }).ofKind(
+      "ServiceMonitor",
+    );
+    const labels = monitors
+      .flatMap(({ spec }) => spec.endpoints)
+      .map(({ relabelings }) => relabelings.map((one: Labels) => `${one.targetLabel}=${one.replacement}`));
+    expect(labels).toEqual(
+      ["node", "extra-broker", "connect"].map((role) => [`ottla_cluster=${cluster}`, `ottla_role=${role}`]),
+    );
+  });
+
+  it("leaves out alerts, links to the user's manual, and refuses what would have no effect", () => {
+    const [first] = rulesOf({ disabled: ["OttlaNoController"], docsUrl: "https://example.org/docs/" });
+    expect(first!.annotations.runbook_url).toBe(
+      "https://example.org/docs/operate/alerts.md#ottlapartitionsoffline",
+    );
+    expect(() => rulesOf({ disabled: ["Typo"] })).toThrow("there is no alert named Typo");
+    expect(template({ metrics: { rules: on } }).stderr).toContain("needs metrics.serviceMonitor.enabled");
+  });
+
+  it("works without the values that 0.4 lacks", () => {
+    expect(rendered({ metrics: { rules: null, dashboard: null } }).ofKind("PrometheusRule")).toEqual([]);
+    expect(rulesOf({ labels: null, disabled: null, docsUrl: null })).toHaveLength(rules.length);
+  });
+
+  it("gives each release the same dashboard under its own uid", () => {
+    const [one, other] = ["one", "other"].map((name) => {
+      const values = {
+        fullnameOverride: name,
+        metrics: { dashboard: { ...on, labels: null, annotations: null } },
+      };
+      const { metadata, data } = rendered(values).one("ConfigMap", `${name}-dashboard`);
+      expect(metadata.labels.grafana_dashboard).toBe("1");
+      return JSON.parse(String(Object.values(data)[0]));
+    });
+    expect(one.panels).toEqual(dashboard.panels);
+    expect(one.templating.list[1].current.value).toBe("streams/one");
+    expect(one.uid).not.toBe(other.uid);
+  });
+});
