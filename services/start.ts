@@ -42,6 +42,8 @@ export interface NodeOptions {
   environment: Readonly<Record<string, string | undefined>>;
   /** For ${env:...} in settings. Default: `environment`. */
   variables?: Readonly<Record<string, string | undefined>>;
+  /** See `ConfigSources`. */
+  isMember?: boolean;
   /** Logged once, like `warnings`. */
   notes?: readonly string[];
   warnings?: readonly string[];
@@ -196,6 +198,7 @@ function sourcesOf(options: NodeOptions): ConfigSources {
     file,
     environment: options.environment,
     variables: options.variables,
+    isMember: options.isMember,
     overrides: Object.entries(options.settings).map(([name, value]) => `${name}=${value}`),
   };
 }

@@ -3,7 +3,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";
 import { hasBrokerCode, hasClientCode } from "../../client/core.ts";
-import type { Admin } from "../../client/index.ts";
+import { Admin } from "../../client/index.ts";
 import type { BalancePlan } from "../../operations/balance/plan.ts";
 import { drainRefusal, nodeOf, planDrain, rackWarning } from "../../operations/balance/planning.ts";
 import {
@@ -22,7 +22,7 @@ import {
   withCluster,
 } from "../options/options.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
-import { print, printJson } from "../output/print.ts";
+import { print, printJson, progress } from "../output/print.ts";
 import { warn } from "../security/acl-changes.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { type MoveOptions, runPlan, showPlan, withMoves } from "./rebalance.ts";
@@ -30,6 +30,7 @@ import { type MoveOptions, runPlan, showPlan, withMoves } from "./rebalance.ts";
 /** Brokers can respond with stale metadata, so a drain is verified up to this many times. */
 const checksMax = 25;
 const checkIntervalMs = 200;
+const memberWaitMs = 3_000;
 
 interface DrainOptions extends MoveOptions {
   dryRun?: boolean;
@@ -84,9 +85,10 @@ async function drained(admin: Admin, ids: readonly number[], { stuck }: BalanceP
   const [first] = stuck;
   if (first !== undefined) {
     const command = ottlaCommand(`topic describe ${first.topic}`);
+    const lower = ottlaCommand(`topic alter ${first.topic} --replication N`);
     const remedy = first.why.startsWith("nobody")
       ? `restart a broker that has a replica (\`${command}\`), or delete the topic`
-      : "add a broker, or reduce the replication factor";
+      : `add a broker, or reduce the replication factor: ${lower}`;
     throw new ClusterFailure(
       `broker ${first.broker} still holds ${first.topic}-${first.partition}: ${first.why}; ${remedy}`,
     );
@@ -143,18 +145,20 @@ function addJoinCommand(broker: Command): void {
 }
 
 async function join(id: number, options: JoinOptions): Promise<void> {
-  const known = await withAdmin(options, async (admin) => {
-    const settings = await settingsFrom(admin, id);
-    await refuseOpenBroker(admin, options);
-    return settings;
-  });
-  const { host, data, rack } = options;
+  const { host, data, rack, set = {} } = options;
+  const { joinedClusterId } = await import("../../services/format.ts");
+  const folders = [set["metadata.log.dir"] ?? [], (set["log.dirs"] ?? data).split(",")].flat();
+  const clusterId = joinedClusterId(folders.map((path) => path.trim()));
+  const known = await (clusterId === null
+    ? newcomerSettings(id, options)
+    : memberSettings(clusterId, options));
   const ports = portsOf(options.port, 1);
   const { collectForBuffers } = await import("../../base/real/garbage-collection.ts");
   const { runNode } = await import("../../services/start.ts");
   collectForBuffers();
   await runNode({
     configFile: null,
+    isMember: clusterId !== null,
     settings: {
       ...known,
       "process.roles": options.controller ? "broker,controller" : "broker",
@@ -164,19 +168,58 @@ async function join(id: number, options: JoinOptions): Promise<void> {
       "ottla.http.listener": `${host}:${ports.http}`,
       "log.dirs": data,
       ...(rack === undefined ? {} : { "broker.rack": rack }),
-      ...options.set,
+      ...set,
     },
     environment: process.env,
   });
 }
 
+/** Throws ClusterFailure if the id is taken. */
+function newcomerSettings(id: number, options: JoinOptions): Promise<Record<string, string>> {
+  return withAdmin(options, async (admin) => {
+    const { clusterId, brokers } = await admin.describeCluster();
+    if (brokers.some((one) => one.id === id)) {
+      const ids = brokers.map((one) => one.id).join(", ");
+      throw new ClusterFailure(
+        `broker ${id} is already running in the cluster; choose an id other than ${ids}`,
+      );
+    }
+    const settings = await settingsFrom(admin, clusterId);
+    refuseOpenBroker(options, await lacksAuthorizer(admin, options));
+    return settings;
+  });
+}
+
+/**
+ * The cluster may need this node for its majority, so the node starts from its folder if there is no answer.
+ * An answer helps if the voters have moved since the node last ran.
+ */
+async function memberSettings(clusterId: string, options: JoinOptions): Promise<Record<string, string>> {
+  const admin = new Admin({ ...connectionOf(options), logger: null });
+  const ask = async (): Promise<[Record<string, string>, boolean] | null> =>
+    (await admin.describeCluster()).clusterId === clusterId
+      ? Promise.all([settingsFrom(admin, clusterId), lacksAuthorizer(admin, options)])
+      : null;
+  const answer = await Promise.race([
+    ask().catch(() => null),
+    setTimeout(memberWaitMs, null, { ref: false }),
+  ]);
+  await admin.close();
+  const [settings, isOpen] = answer ?? [{}, false];
+  refuseOpenBroker(options, isOpen);
+  if (answer === null)
+    progress(
+      `${options.data} belongs to cluster ${clusterId}, which does not answer; starting from that folder`,
+    );
+  return settings;
+}
+
 /** Each broker enforces logins and ACLs by its own settings, so one open broker opens the whole cluster. */
-async function refuseOpenBroker(admin: Admin, options: JoinOptions): Promise<void> {
+function refuseOpenBroker(options: JoinOptions, needsAuthorizer: boolean): void {
   const { ssl, sasl } = connectionOf(options);
   const missing: string[] = [];
   if ((ssl || sasl) && !options.set?.listeners) missing.push("--set listeners=...");
-  const authorizer = options.set?.["authorizer.class.name"] ?? process.env.KAFKA_AUTHORIZER_CLASS_NAME;
-  if (!authorizer?.trim() && (await hasAuthorizer(admin))) missing.push("--set authorizer.class.name=...");
+  if (needsAuthorizer) missing.push("--set authorizer.class.name=...");
   if (missing.length === 0) return;
   throw new UsageError(
     "the cluster is secured, but the new broker would let anyone in; give it the security settings of the " +
@@ -184,7 +227,9 @@ async function refuseOpenBroker(admin: Admin, options: JoinOptions): Promise<voi
   );
 }
 
-async function hasAuthorizer(admin: Admin): Promise<boolean> {
+async function lacksAuthorizer(admin: Admin, options: JoinOptions): Promise<boolean> {
+  const authorizer = options.set?.["authorizer.class.name"] ?? process.env.KAFKA_AUTHORIZER_CLASS_NAME;
+  if (authorizer?.trim()) return false;
   try {
     await admin.describeAcls({ resourceType: "CLUSTER" });
     return true;
@@ -195,15 +240,7 @@ async function hasAuthorizer(admin: Admin): Promise<boolean> {
   }
 }
 
-/** Cluster id and voters for the new broker's settings. Throws ClusterFailure if the id is taken. */
-async function settingsFrom(admin: Admin, id: number): Promise<Record<string, string>> {
-  const { clusterId, brokers } = await admin.describeCluster();
-  if (brokers.some((one) => one.id === id)) {
-    const ids = brokers.map((one) => one.id).join(", ");
-    throw new ClusterFailure(
-      `broker ${id} is already running in the cluster; choose an id other than ${ids}`,
-    );
-  }
+async function settingsFrom(admin: Admin, clusterId: string): Promise<Record<string, string>> {
   const { voters, nodes } = await admin.describeQuorum();
   const named = voters.map(({ id: voter, directoryId }) => {
     const node = nodes.find((one) => one.id === voter);

@@ -1,5 +1,5 @@
 // `ottla cluster rebalance`: plans how to spread replicas and leaders evenly and carries the plan
-// out. `ottla broker drain` uses the same functions to show and run a plan.
+// out. `broker drain` and `topic alter` use the same functions to show and run a plan.
 import { writeFileSync } from "node:fs";
 import type { Command } from "commander";
 import { readTextFile } from "../../base/formats/read-input.ts";
@@ -137,12 +137,16 @@ export function showPlan({ moves, before, after, stuck }: BalancePlan): void {
   });
   print(table(["broker", "replicas", "leads", "bytes"], rows));
   const copied = moves.filter(({ bytes, from, to }) => bytes > 0 || to.some((id) => !from.includes(id)));
+  const shrunk = moves.filter(
+    ({ from, to }) => to.length < from.length && to.every((id) => from.includes(id)),
+  );
   const bytes = moves.reduce((sum, move) => sum + move.bytes, 0);
   print(
     moves.length === 0
       ? "nothing needs to move"
       : `${moves.length} partitions change: ${copied.length} are copied (${bytesText(bytes)}), ` +
-          `${moves.length - copied.length} only get another preferred leader`,
+          (shrunk.length > 0 ? `${shrunk.length} lose replicas, ` : "") +
+          `${moves.length - copied.length - shrunk.length} only get another preferred leader`,
   );
   for (const { topic, partition, broker, why } of stuck.slice(0, shownStuckMax))
     print(`${topic}-${partition} must stay on broker ${broker}: ${why}`);

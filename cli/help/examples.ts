@@ -36,7 +36,10 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   "topic list": ["ottla topic list"],
   "topic describe": ["ottla topic describe orders"],
-  "topic alter": ["ottla topic alter orders --partitions 12"],
+  "topic alter": [
+    "ottla topic alter orders --partitions 12",
+    "ottla topic alter --all --replication 3 --throttle 20M",
+  ],
   "topic delete": ["ottla topic delete orders"],
   "topic delete-records": [
     "ottla topic delete-records orders --before all",

@@ -1,9 +1,10 @@
 // `ottla topic create | list | describe | alter | delete | delete-records`.
 
-import { type Command, InvalidArgumentError } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { createTopicIfMissing } from "../../client/admin/ensure-topic.ts";
 import type { Admin } from "../../client/index.ts";
 import { listPartitions } from "../../operations/reset/look-up.ts";
+import { type MoveOptions, withMoves } from "../cluster/rebalance.ts";
 import {
   adminAction,
   type ConnectionFlags,
@@ -15,6 +16,7 @@ import {
 } from "../options/options.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { setReplication } from "./replication.ts";
 
 interface CreateOptions extends ConnectionFlags {
   partitions?: number;
@@ -123,7 +125,9 @@ async function remove(names: string[], options: ConnectionFlags & { id?: string 
   });
 }
 
-interface AlterOptions extends ConnectionFlags {
+interface AlterOptions extends MoveOptions {
+  replication?: number;
+  all?: boolean;
   partitions?: number;
   validateOnly?: boolean;
 }
@@ -134,9 +138,15 @@ interface DeleteRecordsOptions extends ConnectionFlags {
 }
 
 function addTopicChangeCommands(topic: Command): void {
-  withCluster(topic.command("alter <name>"))
-    .description("add partitions (to change settings, use `ottla config`)")
-    .option("--partitions <n>", "new total number of partitions", wholeNumber(1))
+  withMoves(withCluster(topic.command("alter [name...]")))
+    .description("add partitions or set the replication factor (for settings, use `ottla config`)")
+    .addOption(
+      new Option("--partitions <n>", "new total number of partitions")
+        .argParser(wholeNumber(1))
+        .conflicts(["replication", "all", "throttle", "atOnce"]),
+    )
+    .option("--replication <n>", "new replication factor, higher or lower", wholeNumber(1, 32_767))
+    .option("--all", "set the replication factor of all topics, including internal ones")
     .option("--validate-only", "validate the change without applying it")
     .action(alter);
   withCluster(topic.command("delete-records <name>"))
@@ -152,9 +162,16 @@ function offsetOrAll(text: string): number | "all" {
   throw new InvalidArgumentError('it should be an offset, or "all".');
 }
 
-async function alter(name: string, options: AlterOptions): Promise<void> {
-  const { partitions, validateOnly = false } = options;
-  if (partitions === undefined) throw new UsageError("specify the new total with --partitions N");
+async function alter(names: string[], options: AlterOptions): Promise<void> {
+  const { partitions, replication, all = false, validateOnly = false } = options;
+  const [name] = names;
+  if (replication !== undefined) {
+    if (all === (name !== undefined)) throw new UsageError("either name the topics, or specify --all");
+    return withAdmin(options, (admin) => setReplication(admin, names, replication, options));
+  }
+  if (partitions === undefined)
+    throw new UsageError("specify the new total with --partitions N, or --replication N");
+  if (name === undefined || names.length > 1) throw new UsageError("--partitions needs exactly one topic");
   await withAdmin(options, async (admin) => {
     await admin.createPartitions([{ topic: name, partitions }], { validateOnly });
     if (!validateOnly) await admin.waitForTopic(name);

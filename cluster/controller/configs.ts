@@ -30,6 +30,7 @@ import {
 import type { NewRecord } from "../metadata/records.ts";
 import { isRegistryTopic, unsafeSchemasConfig } from "../metadata/schema-registry.ts";
 import { electionConfigRecords } from "./elections.ts";
+import { factorChosenMark } from "./internal-replicas.ts";
 import {
   type ConfigScope,
   type ControllerDecision,
@@ -176,7 +177,7 @@ class ConfigChanges {
     const { resourceType } = resource;
     const { scope, key, resourceName } = this.#locate(resource);
     const before: Values = this.#configs.get(key) ?? new Map();
-    const after = new Map(isReplaced ? [] : before);
+    const after = new Map(isReplaced ? [...before].filter(([name]) => name === factorChosenMark) : before);
     const edited = new Set<string>();
     for (const edit of edits) {
       if (edited.has(edit.name)) throw new BrokerError("INVALID_REQUEST", `${edit.name} is changed twice`);

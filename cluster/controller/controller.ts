@@ -8,6 +8,7 @@ import { limits } from "../../base/limits.ts";
 import type { Env } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { BrokerError, ErrorCode, ProtocolError } from "../../proto/errors.ts";
+import { apis } from "../../proto/kafka/apis.ts";
 import type {
   AllocateProducerIdsRequest,
   AllocateProducerIdsResponse,
@@ -45,9 +46,10 @@ import { prepareForwarded } from "./forwarded-requests.ts";
 import { BrokerTroubles, decideHandovers } from "./handovers.ts";
 import { type HeartbeatStream, HeartbeatStreams } from "./heartbeat-streams.ts";
 import { BrokerSessions, fenceRecords, heartbeatRecords, heartbeatResponse, senderOf } from "./heartbeats.ts";
+import { GrowthSchedule } from "./internal-replicas.ts";
 import { LogEnds } from "./log-ends.ts";
 import { type MutationQuota, MutationQuotas } from "./mutation-quotas.ts";
-import { DeadBrokers, replacementRecords } from "./reassignments.ts";
+import { DeadBrokers, growthRecords, replacementRecords } from "./reassignments.ts";
 import type { ControllerDecision, ControllerSettings, Decide } from "./settings.ts";
 import type { QuorumVersion } from "./update-features.ts";
 import { type BootstrapUser, bootstrapRecords } from "./users.ts";
@@ -99,6 +101,7 @@ export class Controller {
   readonly #metrics: ControllerMetrics;
   readonly #mutations: MutationQuotas;
   readonly #dead = new DeadBrokers();
+  readonly #growth = new GrowthSchedule();
   readonly #logEnds = new LogEnds();
   readonly #tickMs: number;
   /** The last image whose events were reported. */
@@ -240,6 +243,8 @@ export class Controller {
         logEnds: this.#logEnds,
       });
       if (decide === null) return refusedForward(ErrorCode.UNSUPPORTED_VERSION);
+      if (request.apiKey === apis.AlterPartitionReassignments.key)
+        this.#growth.noteMove(env.clock.monotonicMs());
       // Decoding a large request and deciding it in one turn would hold up the heartbeats.
       if (request.body.length > largeRequestBytes) await sleep(env.clock, 1);
       const body = await this.#propose(decide);
@@ -353,6 +358,7 @@ export class Controller {
     this.#fenceExpired();
     this.#handOver();
     this.#fenceStuck();
+    this.#growInternalTopics();
   }
 
   #handOver(): void {
@@ -440,6 +446,18 @@ export class Controller {
     );
     void proposed.then(() => {
       this.#isReplacing = false;
+    });
+  }
+
+  #growInternalTopics(): void {
+    const { settings, env } = this.#options;
+    const image = this.#proposals.isBusy ? null : this.#runtime.speculative;
+    if (image === null || !this.#growth.isDue(image, env.clock.monotonicMs(), settings)) return;
+    const records = growthRecords(image, settings);
+    if (records.length === 0) return;
+    env.log.info({ partitions: records.length }, "adding replicas to internal topics");
+    void this.#proposeRecords("adding replicas", () => records).then((isDone) => {
+      if (!isDone) this.#growth.checkAgain();
     });
   }
 

@@ -5,7 +5,7 @@ import { errorName } from "../../proto/errors.ts";
 import { DecisionHarness } from "../../test/support/controller/decision-harness.ts";
 import { decodeImage, encodeImage } from "../metadata/metadata-machine.ts";
 import { requiredVersion } from "../metadata/metadata-version.ts";
-import { replacementRecords } from "./reassignments.ts";
+import { growthRecords, replacementRecords } from "./reassignments.ts";
 import { assignAddedPartitions, assignNewTopic, placeReplicas } from "./replica-placement.ts";
 import { decideUpdateFeatures } from "./update-features.ts";
 
@@ -124,4 +124,15 @@ describe("an extra broker", () => {
     const request = { timeoutMs: 0, validateOnly: false, featureUpdates: [update] };
     expect(decideUpdateFeatures(nodes(1).image, request, []).reply.errorMessage).toContain("extra broker");
   });
+});
+
+it("an internal topic grows by nodes, not by brokers", () => {
+  const grown = (...ids: number[]): number[] => {
+    const harness = nodes(...ids);
+    harness.createTopic("t", [[11]]);
+    const settings = { ...harness.settings, internalFactors: () => new Map([["t", 4]]) };
+    harness.apply(growthRecords(harness.image, settings));
+    return harness.partition("t").replicas.map((id) => id % 10);
+  };
+  expect([grown(1, 2), grown(1, 2, 3), grown(1, 2, 3, 4, 5)]).toEqual([[1], [1, 2, 3], [1, 2, 3, 4]]);
 });

@@ -1,6 +1,6 @@
-// core: AlterPartitionReassignments, and the replacement of dead brokers. A decision only starts or cancels a
-// reassignment. It completes once the leader reports the added replicas in sync (partition-change.ts); the
-// reply does not wait for that.
+// core: AlterPartitionReassignments, the growth of internal topics, and the replacement of dead brokers. A
+// decision only starts or cancels a reassignment. It completes once the leader reports the added replicas in
+// sync (partition-change.ts); the reply does not wait for that.
 //
 // Sources: https://kafka.apache.org/protocol#The_Messages_AlterPartitionReassignments, KIP-455; Kafka,
 // ReplicationControlManager.alterPartitionReassignments
@@ -23,6 +23,7 @@ import {
 import { metadataVersionFeature, metadataVersionOf, requiredVersion } from "../metadata/metadata-version.ts";
 import type { NewRecord } from "../metadata/records.ts";
 import { ElectionSettings } from "./elections.ts";
+import { factorChosenRecord, shortPartitions } from "./internal-replicas.ts";
 import { changePartition, originalReplicas, reassignmentTo } from "./partition-change.ts";
 import { onlyDirectoryOf, ReplicaCounts, sharedMachineProblem } from "./replica-placement.ts";
 import { type ApiError, type ControllerDecision, type ControllerSettings, isApiError } from "./settings.ts";
@@ -74,10 +75,13 @@ class ReassignmentChanges {
   readonly #elections: ElectionSettings;
   readonly #counts: ReplicaCounts;
   readonly #seen = new Set<string>();
+  /** The internal topics from which this request has not yet taken a replica. */
+  readonly #internal: Set<string>;
 
   constructor(image: MetadataImage, settings: ControllerSettings) {
     this.#image = image;
     this.#elections = new ElectionSettings(image, settings.topics);
+    this.#internal = new Set(settings.internalFactors(image).keys());
     this.#counts = new ReplicaCounts(image);
   }
 
@@ -106,6 +110,8 @@ class ReassignmentChanges {
     if (record === null) return null;
     if (isApiError(record)) return record;
     this.records.push(record);
+    const isLowered = wanted.length < partition.replicas.length - partition.removing.length;
+    if (isLowered && this.#internal.delete(topic)) this.records.push(factorChosenRecord(topic));
     return null;
   }
 
@@ -142,6 +148,30 @@ function reassignmentRecord(
   }
   const isOnline = (id: number): boolean => isReplicaOnline(image, partition, id);
   return changePartition(partition, { isr, isOnline, reassignment, ...elections.of(partition.topicId) });
+}
+
+// ---- Internal topics ----
+
+/** Adds replicas behind the existing ones, so that no leader or coordinator moves. */
+export function growthRecords(image: MetadataImage, settings: ControllerSettings): NewRecord[] {
+  if (metadataVersionOf(image) < requiredVersion.reassignments) return [];
+  const counts = new ReplicaCounts(image);
+  const elections = new ElectionSettings(image, settings.topics);
+  const short = shortPartitions(image, settings).slice(0, limits.leadersMovedPerRoundMax);
+  return short.flatMap(({ partition, target }) => {
+    const { replicas } = partition;
+    const added: number[] = [];
+    while (replicas.length + added.length < target) {
+      const id = leastLoadedBroker(image, { wanted: [...replicas, ...added], replicas }, counts);
+      if (id === null) return [];
+      added.push(id);
+      counts.add(id);
+    }
+    // If the leader fails, its partitions should not all go to the same broker.
+    if (partition.partition % 2 === 1) added.reverse();
+    const record = reassignmentRecord(image, partition, [...replicas, ...added], elections);
+    return record === null || isApiError(record) ? [] : [record];
+  });
 }
 
 // ---- Dead brokers ----
@@ -232,7 +262,7 @@ function leastLoadedBroker(
     wanted,
     replicas,
     replaced,
-  }: { wanted: readonly number[]; replicas: readonly number[]; replaced: number },
+  }: { wanted: readonly number[]; replicas: readonly number[]; replaced?: number },
   counts: ReplicaCounts,
 ): number | null {
   const active = [...image.brokers.values()].filter(isActive);

@@ -47,7 +47,8 @@ export function assignAddedPartitions(
   topic: TopicImage,
   { count, assignments, seed }: AddedPartitions,
 ): ReplicaAssignment | ApiError {
-  const replicationFactor = topic.partitions[0]?.replicas.length ?? 1;
+  const [first] = topic.partitions;
+  const replicationFactor = first === undefined ? 1 : first.replicas.length - first.removing.length;
   if (assignments === null) return placeOnBrokers(image, { partitions: count, replicationFactor, seed });
   if (assignments.length !== count) {
     const text = `the request adds ${count} partitions but assigns replicas for ${assignments.length}`;

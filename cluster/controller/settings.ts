@@ -77,6 +77,8 @@ export interface ControllerSettings {
   readonly partitionsDefault: number;
   /** default.replication.factor. -1 means 3, capped at the number of brokers. */
   readonly replicationFactorDefault: number;
+  /** The configured replication factors of the cluster's own topics, by name. */
+  internalFactors(image: MetadataImage): ReadonlyMap<string, number>;
   /** delete.topic.enable. */
   readonly topicDeletionEnabled: boolean;
   /** controller.quota.window.num times controller.quota.window.size.seconds. */

@@ -24,6 +24,7 @@ import { resourceTypes } from "../metadata/apply.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
 import { isRegistryTopic, registryOwnsTopic, unsafeSchemasConfig } from "../metadata/schema-registry.ts";
+import { factorChosenRecord, growthTarget } from "./internal-replicas.ts";
 import { type MutationQuota, unlimitedMutations } from "./mutation-quotas.ts";
 import {
   assignAddedPartitions,
@@ -237,6 +238,9 @@ class TopicCreation {
         name,
         value,
       });
+    // The creator asks for fewer replicas than there is room for, so its settings differ from this node's.
+    if (assignment[0]!.length < growthTarget(this.#image, topic.name, settings))
+      this.records.push(factorChosenRecord(topic.name));
     const ownMinIsr = topic.configs.find(({ name }) => name === minIsrConfig)?.value;
     const minIsr = Number(ownMinIsr ?? settings.topics.effective(this.#image, topic.name, minIsrConfig).text);
     for (const [partitionId, replicas] of assignment.entries()) {

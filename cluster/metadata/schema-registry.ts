@@ -6,6 +6,7 @@ import type { RegisteredListener } from "../../proto/peer/peer-api.ts";
 import type { BrokerImage, MetadataImage } from "./image.ts";
 
 export const schemasTopic = "_schemas";
+export const schemasReplicationFactor = 3;
 
 const namePrefix = "schemas:";
 const plainPrefix = "schemas-plain:";

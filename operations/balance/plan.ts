@@ -304,7 +304,7 @@ function pathTo(
   return way;
 }
 
-function compare(one: readonly number[], other: readonly number[]): number {
+export function compare(one: readonly number[], other: readonly number[]): number {
   for (const [at, value] of one.entries()) if (value !== other[at]) return value - other[at]!;
   return 0;
 }

@@ -26,19 +26,20 @@ export function drainRefusal({ brokers, away }: ClusterLayout, ids: readonly num
 }
 
 export function planDrain(layout: ClusterLayout, ids: readonly number[]): BalancePlan {
-  const { brokers, partitions, away, awayParents } = layout;
+  return planBalance({ brokers: standingsOf(layout, ids), partitions: layout.partitions, onlyEmpty: true });
+}
+
+/** `ids` are the brokers to drain. */
+export function standingsOf(layout: ClusterLayout, ids: readonly number[]): PlanBroker[] {
+  const { brokers, away, awayParents } = layout;
   const standing = (one: number): "takes" | "gives" => (ids.includes(one) ? "gives" : "takes");
-  return planBalance({
-    brokers: [
-      ...brokers.map((one) => ({ ...one, standing: standing(one.id) })),
-      // Other brokers that are down keep their replicas and get none.
-      ...away
-        .filter((one) => !ids.includes(one))
-        .map((one) => ({ id: one, rack: null, parentId: awayParents.get(one), standing: "keeps" as const })),
-    ],
-    partitions,
-    onlyEmpty: true,
-  });
+  return [
+    ...brokers.map((one) => ({ ...one, standing: standing(one.id) })),
+    // Other brokers that are down keep their replicas and get none.
+    ...away
+      .filter((one) => !ids.includes(one))
+      .map((one) => ({ id: one, rack: null, parentId: awayParents.get(one), standing: "keeps" as const })),
+  ];
 }
 
 /** The node that runs a broker, and all its brokers. They stop together. */

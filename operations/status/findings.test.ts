@@ -207,7 +207,7 @@ const cases: Case[] = [
     "a partition without a leader",
     topic({ leader: -1, replicas: [3], isr: [3] }),
     /^problem: 1 partition is without a leader \(t-0\). Start or repair broker 3/,
-    /^note: topics with one replica .*: t$/,
+    /^note: topics with one replica .*: t\. To add replicas.*topic alter NAME --replication 3/,
   ],
   [
     "a reassignment",
@@ -217,7 +217,7 @@ const cases: Case[] = [
   [
     "a topic that needs every replica",
     topic({}, { minIsr: 3 }),
-    /^note: topics with no more replicas than .*: t$/,
+    /^note: topics with no more replicas than .*: t\. To add replicas/,
   ],
   [
     "a broker without this listener",

@@ -36,7 +36,7 @@ export function findingsOf(report: ClusterReport, command: CommandLine): Finding
     ...quorumFindings(report, command),
     ...report.reports.flatMap((broker) => brokerFindings(report, broker, command)),
     ...partitionFindings(report, command),
-    ...durabilityNotes(report),
+    ...durabilityNotes(report, command),
     ...levelNotes(report.reports, command),
     ...report.failedChecks.map(({ what, reason, isUnsupported }) =>
       (isUnsupported ? note : transient)(`${what} could not be checked: ${reason}`),
@@ -271,13 +271,17 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
 }
 
 /** Topics that become unavailable when one broker is stopped, although all their replicas are in sync. */
-function durabilityNotes({ topics, brokers }: ClusterReport): Finding[] {
+function durabilityNotes({ topics, brokers }: ClusterReport, command: CommandLine): Finding[] {
   if (nodeCount(brokers) < 2) return [];
   const replicasOf = ({ partitions }: TopicState): number =>
     partitions.reduce((least, one) => Math.min(least, settledReplicas(one).length), Number.POSITIVE_INFINITY);
   const where = (holds: (topic: TopicState) => boolean, text: string): Finding[] => {
-    const names = topics.filter(holds).map(({ name }) => name);
-    return names.length === 0 ? [] : [note(`${text}: ${someOf(names)}`)];
+    const found = topics.filter(holds);
+    if (found.length === 0) return [];
+    const factor = found.reduce((most, { minIsr }) => Math.max(most, minIsr + 1), 3);
+    const when = nodeCount(brokers) < factor ? ` once there are ${factor} nodes` : "";
+    const remedy = `To add replicas${when}: ${command(`topic alter NAME --replication ${factor}`)}`;
+    return [note(`${text}: ${someOf(found.map(({ name }) => name))}. ${remedy}`)];
   };
   return [
     ...where((topic) => replicasOf(topic) === 1, "topics with one replica go offline when its broker stops"),

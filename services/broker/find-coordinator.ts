@@ -180,7 +180,7 @@ async function createTopic(
 
 /**
  * While a cluster starts, brokers that are voters too may not be registered yet. They count, or the first
- * request would leave the topic with a single replica permanently.
+ * request would create the topic with a single replica.
  */
 export function expectedMachines({ metadata, config }: Pick<BrokerDeps, "metadata" | "config">): number {
   const { isController, voters, parentId } = config;

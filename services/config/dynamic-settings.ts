@@ -17,7 +17,12 @@ import type { LogConfig } from "../../cluster/log/replica-log.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import { isInternalTopic, offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import { metadataVersionOf, requiredVersion } from "../../cluster/metadata/metadata-version.ts";
-import { isRegistryTopic } from "../../cluster/metadata/schema-registry.ts";
+import {
+  isRegistryOn,
+  isRegistryTopic,
+  schemasReplicationFactor,
+  schemasTopic,
+} from "../../cluster/metadata/schema-registry.ts";
 import type { PartitionConfig } from "../../cluster/replication/replication-deps.ts";
 import { rackAwareSelector } from "./broker-settings.ts";
 import type { NodeConfig } from "./node-config.ts";
@@ -275,6 +280,12 @@ export function controllerSettings(config: NodeConfig, clusterId: string): Contr
     clusterId,
     partitionsDefault: config.partitionsDefault,
     replicationFactorDefault: config.replicationFactorDefault,
+    internalFactors: (image) =>
+      new Map([
+        [offsetsTopic, config.values.need("offsets.topic.replication.factor")],
+        [transactionsTopic, config.values.need("transaction.state.log.replication.factor")],
+        ...(isRegistryOn(image) ? [[schemasTopic, schemasReplicationFactor] as const] : []),
+      ]),
     topicDeletionEnabled: config.deleteTopicEnabled,
     mutationBurstMs:
       config.values.need("controller.quota.window.num") *

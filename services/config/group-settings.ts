@@ -76,7 +76,7 @@ export const groupSettings = [
     "offsets.topic.replication.factor",
     int(1),
     "3",
-    "The number of replicas that __consumer_offsets is created with, capped at the number of brokers.",
+    "The number of replicas of __consumer_offsets. With fewer nodes, it gains the rest as nodes join.",
     {
       kafka: "3; creation fails with fewer brokers",
       reason: "A single broker works without further settings.",

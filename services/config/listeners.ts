@@ -3,7 +3,7 @@
 // Kafka's brokers talk to each other on a client listener; Ottla's use gRPC on a port of its own. So the host
 // that other nodes connect to comes from the inter-broker listener, and the port from the controller
 // listener, if there is one.
-import { type Uuid, uuidToBytes } from "../../base/uuid.ts";
+import { type Uuid, uuidToBytes, zeroUuid } from "../../base/uuid.ts";
 import { ConfigError } from "./setting-types.ts";
 import type { ConfigValues, SettingName } from "./values.ts";
 
@@ -295,6 +295,7 @@ interface ThisNode {
   readonly nodeId: number;
   readonly isController: boolean;
   readonly listeners: Listeners;
+  readonly isMember: boolean;
 }
 
 /** Returns this node's entry among the configured voters. */
@@ -306,6 +307,9 @@ export function configuredVoter(values: ConfigValues, nodeId: number): HostPort 
 export function votersOf(values: ConfigValues, node: ThisNode): VoterConfig[] {
   const { nodeId, isController, listeners } = node;
   const voters = parseVoters(setting, values.get(setting) ?? []);
+  // No directory has the zero id, so this entry cannot vote. Extra brokers ask it for the real voters.
+  if (voters.length === 0 && node.isMember)
+    return [{ id: nodeId, ...listeners.peerAdvertised(null), directoryId: zeroUuid }];
   if (voters.length === 0) {
     refuseOneOfSeveral(values, node);
     if (!isController) {

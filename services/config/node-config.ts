@@ -26,7 +26,7 @@ export function resolveConfig(sources: ConfigSources): NodeConfig {
   const { isBroker, isController } = rolesOf(values);
   const listeners = listenersOf(values, { isBroker });
   const peerSecurity = peerSecurityOf(values, listeners.clients);
-  const voters = votersOf(values, { nodeId, isController, listeners });
+  const voters = votersOf(values, { nodeId, isController, listeners, isMember: sources.isMember === true });
   if (isBroker) checkAuthorizerSettings(values);
   checkRestrictions(values, listeners.clients);
   const http = values.get("ottla.http.listener");

@@ -32,7 +32,7 @@ export const transactionSettings = [
     "transaction.state.log.replication.factor",
     int(1),
     "3",
-    "The number of replicas that __transaction_state is created with, capped at the number of brokers.",
+    "The number of replicas of __transaction_state. With fewer nodes, it gains the rest as nodes join.",
     {
       kafka: "3; creation fails with fewer brokers",
       reason: "A single broker works without further settings.",

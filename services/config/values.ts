@@ -53,6 +53,8 @@ interface SettingEntry {
 }
 
 export interface ConfigSources {
+  /** The node has joined a cluster before, so its metadata log names the voters if no setting does. */
+  readonly isMember?: boolean | undefined;
   /** A properties file, with its name for error messages. */
   readonly file?: { readonly name: string; readonly text: string } | undefined;
   /** The environment of the process. Only KAFKA_ variables that are names of settings are used. */

@@ -184,7 +184,9 @@ class QuorumRequests {
       })),
       nodes: [...status.voters, ...status.observers].map(({ id, host, port }) => {
         const broker = brokers.get(id);
-        const address = { host: host ?? broker?.peerHost ?? "", port: port ?? broker?.peerPort ?? 0 };
+        // A node that began alone, listening on all interfaces, names itself by the loopback address.
+        const named = host === "127.0.0.1" && port === broker?.peerPort ? null : host;
+        const address = { host: named ?? broker?.peerHost ?? "", port: port ?? broker?.peerPort ?? 0 };
         return { nodeId: id, listeners: [{ name: "CONTROLLER", ...address }] };
       }),
     };

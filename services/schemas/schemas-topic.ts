@@ -3,7 +3,12 @@
 import { InvariantError } from "../../base/assert.ts";
 import { messageOf } from "../../base/message-of.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../../cluster/metadata/image.ts";
-import { isRegistryOn, schemasTopic, unsafeSchemasConfig } from "../../cluster/metadata/schema-registry.ts";
+import {
+  isRegistryOn,
+  schemasReplicationFactor,
+  schemasTopic,
+  unsafeSchemasConfig,
+} from "../../cluster/metadata/schema-registry.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
 import type { SchemaReadResponse, SchemaWriteResponse } from "../../proto/peer/peer-api.ts";
 import { expectedMachines } from "../broker/find-coordinator.ts";
@@ -12,7 +17,6 @@ import type { SchemaDeps } from "./schema-deps.ts";
 
 /** gRPC's status for a method that the server does not know. */
 const unimplemented = 12;
-const replicasMax = 3;
 /** Enough for the largest record, whatever the brokers' default is. */
 const messageBytesMax = 2 * 1024 * 1024;
 const segmentBytes = 64 * 1024 * 1024;
@@ -70,7 +74,7 @@ export async function createSchemasTopic(deps: SchemaDeps, timeoutMs: number): P
     "max.message.bytes": String(messageBytesMax),
     "segment.bytes": String(segmentBytes),
   }).map(([name, value]) => ({ name, value }));
-  const replicationFactor = Math.min(replicasMax, expectedMachines(deps));
+  const replicationFactor = Math.min(schemasReplicationFactor, expectedMachines(deps));
   const topics = [{ name: schemasTopic, numPartitions: 1, replicationFactor, configs }];
   const { metadata, controller, env } = deps;
   const options = { clientId: "schema-registry", timeoutMs, appliedTimeoutMs: timeoutMs };

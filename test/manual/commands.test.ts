@@ -42,8 +42,6 @@ it("the manual shows only commands and flags that exist", () => {
 });
 
 it("notices an unknown command or flag", () => {
-  expect(problemsOf("topic alter t --replication 2")).toEqual([
-    expect.stringContaining("no flag --replication"),
-  ]);
+  expect(problemsOf("topic alter t --replicas 2")).toEqual([expect.stringContaining("no flag --replicas")]);
   expect(problemsOf("cluster leave")).toEqual([expect.stringContaining("no command leave")]);
 });

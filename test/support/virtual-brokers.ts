@@ -15,15 +15,20 @@ export class VirtualBrokers {
   readonly bootstrap: string;
   readonly admin: AdminClient;
 
-  /** The first three brokers are the voters. Settings may differ by node; null removes one. */
+  /**
+   * The first three brokers are the voters. Settings may differ by node; null removes one. With `onlyIds`,
+   * the other nodes are not started yet.
+   */
   static async start(
     count: number,
     settings: Settings | ((id: number) => Settings) = {},
+    onlyIds?: readonly number[],
   ): Promise<VirtualBrokers> {
     const cluster = new VirtualBrokers(count, typeof settings === "function" ? settings : () => settings);
-    for (const node of cluster.nodes) node.start();
+    const nodes = cluster.nodes.filter(({ id }) => onlyIds?.includes(id) ?? true);
+    for (const node of nodes) node.start();
     await cluster.until("all are ready", () =>
-      cluster.nodes.every(({ running }) => running?.notReady().length === 0),
+      nodes.every(({ running }) => running?.notReady().length === 0),
     );
     return cluster;
   }

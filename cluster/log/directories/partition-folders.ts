@@ -97,7 +97,7 @@ export function hasSegments(disk: Disk, folder: string): boolean {
   return baseOffsetsOf(disk.list(folder)).length > 0;
 }
 
-function hasRecords(disk: Disk, folder: string): boolean {
+export function hasRecords(disk: Disk, folder: string): boolean {
   return baseOffsetsOf(disk.list(folder)).some((base) => {
     const file = disk.open(`${folder}/${paddedOffset(base)}.log`, { create: false });
     try {

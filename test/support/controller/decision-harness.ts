@@ -69,6 +69,7 @@ export const testSettings: ControllerSettings = {
     isList: (_, name) => name === "cleanup.policy",
     inForce: () => "delete",
   },
+  internalFactors: () => new Map(),
   replaceDeadAfterMs: () => -1,
   leaderRebalance: () => ({ isEnabled: true, everyMs: 10_000, imbalancePercentMax: 10 }),
 };

@@ -1,0 +1,84 @@
+// core: when the cluster's own topics gain replicas. A topic that was created on too few nodes grows to its
+// configured replication factor, unless an operator has chosen a lower one. reassignments.ts adds them.
+
+import { resourceTypes } from "../metadata/apply.ts";
+import {
+  allPartitions,
+  findTopic,
+  isActive,
+  isReassigning,
+  type MetadataImage,
+  machineOf,
+  type PartitionImage,
+} from "../metadata/image.ts";
+import type { NewRecord } from "../metadata/records.ts";
+import type { ControllerSettings } from "./settings.ts";
+
+/** Stored among a topic's settings, where clients and earlier releases do not see it. */
+export const factorChosenMark = "ottla.replication.factor.chosen";
+
+/**
+ * A topic does not stop at two replicas on its way to more. With min.insync.replicas=2 its writes would need
+ * both nodes, and neither node could be drained.
+ */
+const partialFactorMin = 3;
+
+/** Longer than the pause between two batches of a drain or rebalance. */
+const quietMs = 5_000;
+/** A check may visit every partition. */
+const checkEveryMs = 250;
+
+/** The number of replicas that a topic should grow to with the active brokers; 0 if it should not grow. */
+export function growthTarget(image: MetadataImage, topicName: string, settings: ControllerSettings): number {
+  const configured = settings.internalFactors(image).get(topicName);
+  if (configured === undefined || image.configs.get(`topic:${topicName}`)?.has(factorChosenMark)) return 0;
+  const active = [...image.brokers.values()].filter(isActive);
+  const machines = new Set(active.map(({ id }) => machineOf(image, id))).size;
+  return machines < Math.min(configured, partialFactorMin) ? 0 : Math.min(configured, machines);
+}
+
+/** From this record on, the topic no longer grows by itself. */
+export function factorChosenRecord(topicName: string): NewRecord {
+  const resource = { resourceType: resourceTypes.topic, resourceName: topicName };
+  return { type: "Config", ...resource, name: factorChosenMark, value: "true" };
+}
+
+/** Holds growth back while partitions move: the rest of an operator's plan would undo it. */
+export class GrowthSchedule {
+  #checked: MetadataImage | null = null;
+  #checkAtMs = 0;
+  #movedAtMs = Number.NEGATIVE_INFINITY;
+
+  /** A request to reassign partitions has arrived. Small ones complete between two checks. */
+  noteMove(nowMs: number): void {
+    this.#movedAtMs = nowMs;
+  }
+
+  /** True at most once for an image. */
+  isDue(image: MetadataImage, nowMs: number, settings: ControllerSettings): boolean {
+    if (image === this.#checked || nowMs < this.#checkAtMs) return false;
+    this.#checkAtMs = nowMs + checkEveryMs;
+    if (shortPartitions(image, settings).length === 0) return false;
+    if ([...allPartitions(image)].some(isReassigning)) this.noteMove(nowMs);
+    if (nowMs - this.#movedAtMs < quietMs) return false;
+    this.#checked = image;
+    return true;
+  }
+
+  checkAgain(): void {
+    this.#checked = null;
+  }
+}
+
+/** Leaves out partitions that are moving, or have no leader to copy from. */
+export function shortPartitions(
+  image: MetadataImage,
+  settings: ControllerSettings,
+): { partition: PartitionImage; target: number }[] {
+  return [...settings.internalFactors(image).keys()].flatMap((name) => {
+    const target = growthTarget(image, name, settings);
+    return (findTopic(image, name)?.partitions ?? [])
+      .filter((one) => one.replicas.length < target && one.leader >= 0 && !isReassigning(one))
+      .map((partition) => ({ partition, target }));
+  });
+}
