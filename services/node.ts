@@ -364,6 +364,8 @@ function createRaft(
     events,
     timing: raftTiming(config.electionTimeoutMs),
     trailingOffsets: config.metadataTrailingRecords,
+    // Otherwise an empty disk means another cluster id, or a directory that does not vote.
+    mayHaveLostLog: config.clusterId !== null && config.voters[0]?.directoryId === null,
     mayVote: config.isController,
     versionMax: knownVersions.max,
     onTimelineEvent: ({ kind, ...detail }) => timeline.addOwn(kind, detail),

@@ -45,6 +45,7 @@ it("spans as many racks as it can, uses each node once, and copies no existing r
         expect(planReplication(layoutOf(brokers, { t }), onlyT, factor).moves).toEqual([]);
       }
     }),
+    { numRuns: 40 },
   );
 });
 

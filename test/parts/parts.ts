@@ -297,6 +297,13 @@ export const parts: readonly Part[] = [
     covers: ["registry/", "test/schemas/"],
   },
   {
+    name: "growing",
+    about: "one node that grows to three and then loses its disk, and changes of the replication factor",
+    files: ["test/process/growing.test.ts"],
+    needs: [],
+    covers: ["cluster/controller/", "cluster/raft/", "operations/balance/", "cli/cluster/", "cli/topics/"],
+  },
+  {
     name: "scaling",
     about: "clusters that grow, shrink, change voters and are upgraded",
     files: ["test/process/{scaling,extra-brokers,voters,rolling-upgrade}.test.ts"],

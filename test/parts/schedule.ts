@@ -70,7 +70,7 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "operations",
-    parts: ["kubernetes", "monitoring"],
+    parts: ["growing", "kubernetes", "monitoring"],
   },
 ];
 

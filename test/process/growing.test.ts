@@ -1,5 +1,5 @@
 // test: one node grows to three while everything is at work, as docs/operate/scaling.md says. Then the first
-// node loses its disk, and the others restart without it.
+// node loses its disk, the others restart without it, and it returns empty.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
@@ -99,6 +99,11 @@ it("one node grows to three under load, and then loses its disk", { timeout: 600
   await cluster.stop();
   await Promise.all([2, 3].map((id) => cluster.start(id)));
   await work.resume();
+
+  // Its settings still name it as the only voter.
+  await cluster.start(1);
+  for (const change of ["remove", "add"]) await ottlaJson(cluster.args(`cluster ${change}-voter 1`));
+  for (const topic of topics) await inSync(admin, topic, 3);
   await work.finish();
 });
 

@@ -77,6 +77,8 @@ export interface RaftCoreOptions {
   readonly configuredVoters: readonly Voter[];
   /** Whether the node can be a voter, and lead. Default: true. */
   readonly mayVote?: boolean;
+  /** As the only voter with an empty log, it first listens for an existing cluster (founding.ts). */
+  readonly mayHaveLostLog?: boolean;
   /** The node has given up its log, and waits for a later generation. Default: false. */
   readonly rejoins?: boolean;
   /** The largest metadata.version that this node supports. Default: 0. */

@@ -2,7 +2,7 @@
 //
 //   hello          first message on a stream, or from a node that is not a voter and hears no leader.
 //                  granted: the sender can be a voter; echo: for the transport (driver/voter-link.ts);
-//                  commitEnd: of the sender, in the first message
+//                  commitEnd, payload (its recorded voters): of the sender, in the first message
 //   preVote, vote  previousEnd, previousEpoch: end and last epoch of the sender's log; transfer. A pre-vote
 //                  has the term in which the sender would campaign
 //   *Reply         granted. A granted pre-vote has the term of the request, a refused one that of the sender

@@ -68,6 +68,8 @@ export class RaftState {
   /** The largest metadata.version that this node supports. Every message has it. */
   readonly versionMax: number;
   readonly ticks: RaftTicks;
+  /** How long the only voter waits before it starts a new log (founding.ts). */
+  readonly foundingTicks: number;
   readonly log: RaftLogView;
   readonly codecs: Codecs;
   private readonly random: (below: number) => number;
@@ -155,6 +157,7 @@ export class RaftState {
     this.random = options.random;
     this.mayVote = options.mayVote ?? true;
     this.configuredIds = options.configuredVoters.map(({ id }) => id);
+    this.foundingTicks = options.mayHaveLostLog === true ? 2 * options.ticks.election : 0;
     this.snapshot = options.snapshot;
     this.commitEnd = options.snapshot.end;
     this.agreedEnd = this.commitEnd;

@@ -32,6 +32,7 @@ import {
   onSnapshotReceived,
   replyToOldLeader,
 } from "./follower.ts";
+import { checkFounding } from "./founding.ts";
 import { checkGeneration } from "./generations.ts";
 import {
   advanceCommit,
@@ -51,6 +52,7 @@ import { isFromLeader, reasonToReject } from "./messages.ts";
 import { RaftState } from "./state.ts";
 import { onChangeVoters } from "./voter-changes.ts";
 import type { VoterSet } from "./voters.ts";
+import { encodeVoters } from "./voters.ts";
 
 export class RaftCore {
   /** For status and tests. Only steps change it. */
@@ -76,8 +78,9 @@ export class RaftCore {
 
   /** The first message on a stream. */
   hello(toId: number): RaftMessage {
-    const { term, commitEnd, mayVote } = this.state;
-    return this.state.message({ kind: "hello", toId, term, commitEnd, granted: mayVote });
+    const { term, commitEnd, mayVote, voters } = this.state;
+    const known = voters.isRecorded ? { payload: encodeVoters(voters.latest.voters) } : {};
+    return this.state.message({ kind: "hello", toId, term, commitEnd, granted: mayVote, ...known });
   }
 
   step(event: RaftEvent): RaftEffect[] {
@@ -194,6 +197,7 @@ export class RaftCore {
       const isVoter = state.voterSet.has(message.fromId, message.fromDirectoryId);
       if (message.kind === "preVote" && !isVoter) this.replyToHello(message);
     } else if (message.kind === "hello") {
+      checkFounding(state, message);
       this.replyToHello(message);
       noteSeeker(state, message.fromId);
       onVoterConnected(state, message);

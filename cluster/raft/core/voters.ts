@@ -99,6 +99,11 @@ export class VoterHistory {
     return this.baseIsRecorded || this.records.length > 0;
   }
 
+  /** True if the set is known to be the one that the log began with. */
+  get isOriginal(): boolean {
+    return !this.baseIsRecorded && this.records.length <= 1;
+  }
+
   /** The set in the last voters record below `end`, for a snapshot; null if there is none. */
   recordedAt(end: number): VoterSet | null {
     const record = this.records.findLast((one) => one.offset < end);

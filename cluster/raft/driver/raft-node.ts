@@ -220,6 +220,7 @@ export class RaftNode {
       codecs: env.codecs,
       versionMax: options.versionMax ?? 0,
       mayVote: options.mayVote !== false,
+      mayHaveLostLog: options.mayHaveLostLog === true,
       rejoins: formerVoter === "rejoins",
       ticks: ticksOf(this.timing),
       random: (below) => Math.floor(env.random.float() * below),

@@ -55,6 +55,8 @@ export interface RaftNodeOptions {
   readonly processId?: Uuid;
   /** Whether the node can be a voter, and lead. Default: true. */
   readonly mayVote?: boolean;
+  /** As the only voter with an empty log, it first listens for an existing cluster (founding.ts). */
+  readonly mayHaveLostLog?: boolean;
   /** The largest metadata.version that this node supports. Default: 0. */
   readonly versionMax?: number;
   /** All configured voters. */
