@@ -377,7 +377,8 @@ export class PullServer {
     if (delayMs <= 0) return false;
     this.#ready.delete(sender);
     this.#throttled.add(sender);
-    this.#throttleTimer ??= clock.after(delayMs, () => {
+    // The operator may raise the limit meanwhile.
+    this.#throttleTimer ??= clock.after(Math.min(delayMs, pullHeartbeatMs), () => {
       this.#throttleTimer = null;
       for (const waiting of this.#throttled) this.#ready.add(waiting);
       this.#throttled.clear();

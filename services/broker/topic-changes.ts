@@ -161,9 +161,9 @@ export async function handleAlterPartitionReassignments(
         const now = findTopic(image, name)?.partitions[partitionIndex];
         const was = findTopic(before, name)?.partitions[partitionIndex];
         if (now === undefined || now.partitionEpoch !== was?.partitionEpoch) return true;
-        // The partition was there already: the controller wrote no record, and the image does not change.
+        // If the partition is there or on its way, the controller writes no record.
         const target = wanted.get(`${partitionIndex} ${name}`);
-        return target?.join() === now.replicas.join() && !isReassigning(now);
+        return target?.join() === now.replicas.filter((id) => !now.removing.includes(id)).join();
       }),
     until.leftMs(),
   );

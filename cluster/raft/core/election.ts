@@ -23,7 +23,7 @@ export function tickElection(state: RaftState): void {
   state.electionElapsed += 1;
   // A single voter needs no responses.
   const isAlone = state.isVoter && state.voterSet.majority === 1 && !state.lacksHistory;
-  if (isAlone && state.log.end === 0 && state.electionElapsed < state.foundingTicks) return;
+  if (isAlone && state.log.end === 0 && state.foundingTicks-- > 0) return;
   // It waits for its vote to be written, however long that takes: a new term would need another write.
   if (isAlone && state.role === "candidate") return;
   if (state.electionElapsed < state.electionTimeout && !isAlone) return;

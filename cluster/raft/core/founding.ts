@@ -22,8 +22,8 @@ export function checkFounding(state: RaftState, hello: RaftMessage): void {
   assert(
     state.role !== "leader" && !voters.isRecorded,
     `this node has started a new cluster, but node ${hello.fromId} belongs to another one with the same ` +
-      `cluster.id and the voters ${theirs.ids.join(", ")}. If this node has lost its disk, move its new data ` +
-      `away, and start it while the others run. Otherwise stop node ${hello.fromId}`,
+      `cluster.id and the voters ${theirs.ids.join(", ")}. If this node has lost its disk, move its new ` +
+      `data away, and start it while the others run. Otherwise stop node ${hello.fromId}`,
   );
   if (state.role !== "follower") becomeFollower(state, state.term, -1);
   if (state.hint === null) {

@@ -68,8 +68,8 @@ export class RaftState {
   /** The largest metadata.version that this node supports. Every message has it. */
   readonly versionMax: number;
   readonly ticks: RaftTicks;
-  /** How long the only voter waits before it starts a new log (founding.ts). */
-  readonly foundingTicks: number;
+  /** Ticks left until the only voter may start a new log (founding.ts). */
+  foundingTicks: number;
   readonly log: RaftLogView;
   readonly codecs: Codecs;
   private readonly random: (below: number) => number;
