@@ -46,7 +46,7 @@ export function releaseAccess(release: string, { metadata, spec }: StatefulSet):
       http: `${host.replace("$(POD_NAME)", `${metadata.name}-${id}`)}:${port}`,
     })),
     flags: {
-      bootstrap: variable("KAFKA_BOOTSTRAP"),
+      bootstrap: variable("KAFKA_BOOTSTRAP").split(",")[0]!,
       ...((stage === "peers" || stage === "true") && login),
       ...(stage === "true" && { httpCa: ca, httpTokenFile: "/var/run/ottla/admin/metrics-token" }),
     },

@@ -122,7 +122,7 @@ class Release implements AsyncDisposable {
   /** The flags of the command line in a pod, with the addresses of all nodes in place of the service's. */
   get flags(): { bootstrap: string; commandConfig: string | undefined } {
     const { KAFKA_BOOTSTRAP, OTTLA_COMMAND_CONFIG } = this.nodes[0]!.environment;
-    const port = Number(KAFKA_BOOTSTRAP!.split(":")[1]);
+    const port = Number(KAFKA_BOOTSTRAP!.split(":").at(-1));
     const bootstrap = ordinals.map((ordinal) => `127.0.0.1:${port + 10 * ordinal}`).join(",");
     return { bootstrap, commandConfig: OTTLA_COMMAND_CONFIG };
   }

@@ -114,6 +114,19 @@ describe("before a node stops", () => {
     expect(await runHook("60", [address])).toEqual({ status: 0, stdout: "", stderr: "" });
   }, 60_000);
 
+  it.each([
+    [0, "not waiting any longer: another node has only just started\n"],
+    [31, ""],
+  ])("waits for DNS only if another node is new: %i s old", async (age, stdout) => {
+    await using server = createServer((_, response) => {
+      response.end(`${metric} 0\nprocess_start_time_seconds ${Date.now() / 1_000 - age}\n`);
+    });
+    // The script takes 127.0.0.1 for its own node.
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.2", resolve));
+    const address = `http://127.0.0.2:${(server.address() as AddressInfo).port}/metrics`;
+    expect(await runHook("0", [address])).toMatchObject({ status: 0, stdout });
+  });
+
   it("waits while any node reports an under-replicated partition", async () => {
     let underReplicated = 2;
     let requests = 0;

@@ -153,7 +153,11 @@ describe("a release of 0.4 under load", options, () => {
 
   step("upgrades one pod, while a held-back one keeps its settings", async () => {
     const { current, earlier } = kubernetes.images;
-    await upgradeReusing({ ...imageValues(current), ...retention(200), updateStrategy: { partition: 2 } });
+    await upgradeReusing({
+      ...imageValues(current),
+      ...retention(200),
+      updateStrategy: { partition: 2, minReadySeconds: 30 },
+    });
     await release.settle();
     await release.kubectl("delete pod events-ottla-0");
     await release.settle();
@@ -222,7 +226,8 @@ describe("a release of 0.4 under load", options, () => {
     await release.ottla("broker drain 3 4");
     await release.apply({ replicas: 3 });
     await eventually("two pods are gone", async () => (await podIds()).length === 3);
-    for (const id of [3, 4]) await release.ottla(`broker remove ${id}`);
+    for (const id of [3, 4])
+      await eventually(`broker ${id} is fenced and removed`, () => release.ottla(`broker remove ${id}`));
   });
 
   // Whether the claims can be enlarged depends on the cluster's storage.
@@ -248,5 +253,32 @@ describe("a release of 0.4 under load", options, () => {
     report(`${acknowledged} records were acknowledged`);
     expect(acknowledged).toBeGreaterThan(0);
     expect(faults).toEqual({ lost: 0, misplaced: 0 });
+  });
+
+  it("still has them after two volumes are lost and the quorum is recovered", async () => {
+    await release.kubectl("delete pvc data-events-ottla-0 data-events-ottla-2 --wait=false");
+    await release.kubectl("delete pod events-ottla-0 events-ottla-2 --grace-period=1");
+    await release.kubectl("wait pod/events-ottla-1 --for=condition=Ready=false --timeout=300s");
+    const status = (): Promise<string> => release.ottla("cluster status").catch(String);
+    await eventually("the status has the remedy", async () => (await status()).includes("cluster recover"));
+    await release.kubectl("create configmap events-ottla-offline --from-literal=pods=0,1,2");
+    await release.kubectl("delete pods -l app.kubernetes.io/component=node --grace-period=1");
+    await eventually("pod 1 is offline", () => release.kubectl("exec events-ottla-1 -c prepare -- ls"));
+    await release.kubectl(
+      "exec events-ottla-1 -c prepare -- ottla cluster recover /var/lib/kafka/data/logs --yes",
+    );
+    for (const [pod, pods] of [
+      [1, "0,2"],
+      [0, "2"],
+      [2, ""],
+    ]) {
+      await release.kubectl("patch configmap events-ottla-offline -p", [JSON.stringify({ data: { pods } })]);
+      await release.kubectl(`delete pod events-ottla-${pod}`);
+      await eventually("it is ready", () =>
+        release.kubectl(`wait pod/events-ottla-${pod} --for=condition=Ready`),
+      );
+    }
+    await release.settle();
+    expect(await load.verify()).toMatchObject({ lost: 0, misplaced: 0 });
   });
 });

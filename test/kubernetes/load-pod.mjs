@@ -1,5 +1,6 @@
 // test: runs in a pod for at most an hour. It writes ten numbered records a second to each of six partitions,
 // and reads them in a group. Its HTTP port reports on that; see load.ts.
+import { lookup } from "node:dns";
 import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Admin, Consumer, Producer } from "ottla";
@@ -10,6 +11,10 @@ const topic = "load";
 const admin = new Admin(connection);
 await admin.createTopics([{ name: topic, partitions: 6, replicationFactor: 3 }]);
 await admin.waitForTopic(topic);
+
+// Like the clients of a busy cluster, this keeps the pods' addresses in the DNS cache, where they go stale.
+const { brokers } = await admin.describeCluster();
+for (const { host } of brokers) setInterval(() => lookup(`${host}.`, () => {}), 1_000);
 
 const acknowledged = Array(6).fill(0);
 const consumed = Array(6).fill(0);

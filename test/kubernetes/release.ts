@@ -74,12 +74,12 @@ export class Release implements AsyncDisposable {
     await eventually("the cluster is healthy", () => this.ottla("cluster status --wait 60"));
   }
 
-  /** The warnings and errors in the logs, except those about a busy test machine. */
-  async warnings(component = "node"): Promise<string[]> {
-    const log = await this.kubectl(`logs -l app.kubernetes.io/component=${component} --tail=-1`);
+  /** The warnings and errors in the nodes' logs, except those about a busy test machine. */
+  async warnings(): Promise<string[]> {
+    const log = await this.kubectl("logs -l app.kubernetes.io/component=node --tail=-1");
     return log
       .split("\n")
-      .filter((line) => /warn|"error"/i.test(line) && !line.includes("thread was held up"));
+      .filter((line) => /warn|"error"/i.test(line) && !/thread was held up|disk is slow/.test(line));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

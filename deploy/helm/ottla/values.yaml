@@ -120,8 +120,8 @@ resources:
   limits:
     memory: 2Gi
 
-# A terminating pod first waits up to waitSeconds for all replicas to be in sync, so that a rolling restart does not
-# stop a second replica too early. The node then hands over leadership and exits, which takes up to 15 s.
+# A terminating pod first waits up to waitSeconds until all replicas are in sync and the other nodes have run for 30 s,
+# so that it does not stop too soon after another. The node then hands over leadership and exits, which takes up to 15 s.
 shutdown:
   waitSeconds: 60
   graceSeconds: 120
@@ -135,8 +135,9 @@ updateStrategy:
   # Only pods with this ordinal or higher are replaced, highest first. Set it to replicas - 1 to try a new version on
   # one node, and then to 0 to continue.
   partition: 0
-  # How long a node must be ready before the next is replaced.
-  minReadySeconds: 10
+  # How long a node must be ready before the next is replaced. Keep it at least as long as DNS answers are cached (30 s
+  # in CoreDNS), or partitions move to a pod that clients still look for at its old address.
+  minReadySeconds: 30
 
 podDisruptionBudget:
   enabled: true

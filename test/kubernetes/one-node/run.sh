@@ -25,6 +25,8 @@ while IFS=: read -r _ kind path; do
   parent=/sys/fs/cgroup/${kind#name=}${path%/}; own=$parent/ottla-kubernetes-$$
   mkdir "$own"; cgroups+=("$own")
   [ "$kind" != cpuset ] || for file in cpuset.cpus cpuset.mems; do cat "$parent/$file" >"$own/$file"; done
+  # By default, the whole cluster would get as much CPU as any single process beside it.
+  [ ! -e "$own/cpu.shares" ] || echo 4096 >"$own/cpu.shares"
 done </proc/self/cgroup
 (
   for own in "${cgroups[@]}"; do echo $BASHPID >"$own/cgroup.procs"; done

@@ -8,12 +8,17 @@ import { lookup } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
+import { networkInterfaces } from "node:os";
 import { text as readText } from "node:stream/consumers";
 
 const [seconds, ...places] = process.argv.slice(2);
 const metric = "kafka_server_replicamanager_underreplicatedpartitions";
 const lookEveryMs = 500;
 const requestTimeoutMs = 2_000;
+/** For this long, DNS may return a replaced pod's old address, so the pod cannot take over partitions yet. */
+const dnsCacheSeconds = 30;
+const ownAddresses = Object.values(networkInterfaces()).flatMap((all) => all.map(({ address }) => address));
+const hostOf = (url) => new URL(url).hostname.replace(/^\[|\]$/g, "");
 
 /** Reads the files for each request, because Kubernetes may replace them. */
 function secureOptions() {
@@ -33,12 +38,14 @@ function get(address) {
   });
 }
 
-/** The number of under-replicated partitions that the node leads; null if it does not report one. */
-async function lacking(address) {
+/** `lacking` counts the under-replicated partitions that the node leads. Null if it does not report them. */
+async function stateOf(address) {
   try {
-    const metrics = await readText(await get(address));
-    const line = metrics.split("\n").find((text) => text.startsWith(`${metric} `));
-    return line === undefined ? null : Number(line.slice(metric.length + 1));
+    const lines = (await readText(await get(address))).split("\n");
+    const read = (name) => Number(lines.find((line) => line.startsWith(`${name} `))?.split(" ")[1]);
+    const age = Date.now() / 1_000 - read("process_start_time_seconds");
+    const isNew = age < dnsCacheSeconds && !ownAddresses.includes(hostOf(address));
+    return Number.isNaN(read(metric)) ? null : { lacking: read(metric), isNew };
   } catch {
     return null;
   }
@@ -47,7 +54,7 @@ async function lacking(address) {
 async function addressesOf(place) {
   const url = new URL(place);
   try {
-    const found = await lookup(url.hostname.replace(/^\[|\]$/g, ""), { all: true });
+    const found = await lookup(hostOf(url), { all: true });
     return found.map(({ address, family }) => {
       url.hostname = family === 6 ? `[${address}]` : address;
       return url.href;
@@ -57,18 +64,21 @@ async function addressesOf(place) {
   }
 }
 
+function reasonToWait(nodes) {
+  const sum = nodes.reduce((total, { lacking }) => total + lacking, 0);
+  if (nodes.length === 0) return "no node answers";
+  if (sum > 0) return `${sum} partitions are under-replicated`;
+  return nodes.some(({ isNew }) => isNew) ? "another node has only just started" : null;
+}
+
 const deadline = performance.now() + Number(seconds) * 1_000;
 for (;;) {
   // If a node is gone, the new leaders of its partitions report them.
   const addresses = (await Promise.all(places.map(addressesOf))).flat();
-  const found = await Promise.all(addresses.map(lacking));
-  const sum = found.reduce((total, one) => total + (one ?? 0), 0);
-  const anybody = found.some((one) => one !== null);
-  if (anybody && sum === 0) break;
+  const reason = reasonToWait((await Promise.all(addresses.map(stateOf))).filter((node) => node !== null));
+  if (reason === null) break;
   if (performance.now() > deadline) {
-    console.log(
-      `not waiting any longer: ${anybody ? `${sum} partitions are under-replicated` : "no node answers"}`,
-    );
+    console.log(`not waiting any longer: ${reason}`);
     break;
   }
   await new Promise((resolve) => setTimeout(resolve, lookEveryMs));

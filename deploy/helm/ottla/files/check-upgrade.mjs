@@ -62,5 +62,8 @@ try {
   await checkRemovedPods();
 } catch (error) {
   console.error(`${error.message}\nNothing was changed. To skip this check, pass --no-hooks to Helm.`);
+  console.error(
+    "If this was a rollback, Helm refuses upgrades until you roll back to the deployed revision.",
+  );
   process.exit(1);
 }

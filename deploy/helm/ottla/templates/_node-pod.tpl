@@ -201,8 +201,9 @@ spec:
           valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ .Values.rack.label }}']" } }
         {{- end }}
         # For the command line in the pod: kubectl exec ... -- ottla cluster status
+        # Without a quorum, no pod is ready and the service leads nowhere, so the pod's own address follows.
         - name: KAFKA_BOOTSTRAP
-          value: {{ include "ottla.bootstrap" . }}
+          value: {{ include "ottla.bootstrap" . }},{{ include "ottla.ownHost" . }}:{{ include "ottla.bootstrap" . | splitList ":" | last }}
         {{- if include "ottla.logsIn" . }}
         - name: OTTLA_COMMAND_CONFIG
           value: /mnt/shared/config/client.properties
