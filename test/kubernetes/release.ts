@@ -79,7 +79,10 @@ export class Release implements AsyncDisposable {
     const log = await this.kubectl("logs -l app.kubernetes.io/component=node --tail=-1");
     return log
       .split("\n")
-      .filter((line) => /warn|"error"/i.test(line) && !/thread was held up|disk is slow/.test(line));
+      .filter(
+        (line) =>
+          /"level":"(warn|error|fatal)"|Warning:/.test(line) && !/thread was held up|disk is slow/.test(line),
+      );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
