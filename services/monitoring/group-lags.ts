@@ -13,7 +13,7 @@ import { type LagSeries, LagSurvey, type SurveyedPartition } from "./lag-survey.
 const pauseMs = 2_000;
 /** A scrape takes a result of this age without waiting, so tools that poll every second never wait. */
 const freshMs = 5_000;
-/** Then a scrape takes the previous result. The chart's preStop hook gives up on a scrape after 2 s. */
+/** Then a scrape takes the previous result. The preStop hook of the 0.4 chart gives up after 2 s. */
 const waitMsMax = 1_500;
 /** An older result is not shown. */
 const staleMs = 150_000;

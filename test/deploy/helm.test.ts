@@ -192,9 +192,10 @@ describe("the chart", skipWhen(missingHelm), () => {
       for (const { targetPort } of service.spec.ports) expect([...ports.keys()]).toContain(targetPort);
     }
     for (const kind of ["PodDisruptionBudget", "ServiceMonitor", "NetworkPolicy"])
-      for (const { spec } of manifests.ofKind(kind)) {
+      for (const { spec, metadata } of manifests.ofKind(kind)) {
         const { matchLabels } = spec.selector ?? spec.podSelector;
-        const picked = kind === "ServiceMonitor" ? manifests.one("Service", set.spec.serviceName) : null;
+        const service = metadata.name === set.metadata.name ? set.spec.serviceName : metadata.name;
+        const picked = kind === "ServiceMonitor" ? manifests.one("Service", service) : null;
         expect(picks(matchLabels, picked?.metadata.labels ?? labels)).toBe(true);
       }
     const headless = manifests.one("Service", set.spec.serviceName);

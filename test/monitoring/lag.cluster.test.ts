@@ -49,7 +49,7 @@ async function fallBehind(
 }
 
 it("2,000 groups on six brokers each have one total, also while a broker hangs", { timeout }, async () => {
-  // The session outlasts the test, so the paused broker remains the leader of its partitions.
+  // With a long session, the paused broker is still asked about its partitions.
   await using running = await runCluster({ brokers: 6, settings: { "broker.session.timeout.ms": "120000" } });
   await fallBehind(running, { groups: 2_000, partitions: 48, replicas: 3 });
   const all = addressesOf(running);
@@ -63,7 +63,10 @@ it("2,000 groups on six brokers each have one total, also while a broker hangs",
   running.cluster.pause(6);
   try {
     await producer.send({ topic: "t", partition, value: "only a new measurement counts this" });
-    await expect.poll(() => tally(others), patient).toEqual({ 1202: groups });
+    // The others may take over its groups meanwhile.
+    const atLeastTheirOwn = expect.toSatisfy((count: number) => count >= groups!);
+    await expect.poll(() => tally(others), patient).toEqual({ 1202: atLeastTheirOwn });
+    await expect.poll(() => tally(others, "unknown_partitions"), patient).toEqual({});
   } finally {
     running.cluster.resume(6);
   }

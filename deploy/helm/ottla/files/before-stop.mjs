@@ -14,7 +14,7 @@ import { text as readText } from "node:stream/consumers";
 const [seconds, ...places] = process.argv.slice(2);
 const metric = "kafka_server_replicamanager_underreplicatedpartitions";
 const lookEveryMs = 500;
-const requestTimeoutMs = 2_000;
+const requestTimeoutMs = 5_000;
 /** For this long, DNS may return a replaced pod's old address, so the pod cannot take over partitions yet. */
 const dnsCacheSeconds = 30;
 const ownAddresses = Object.values(networkInterfaces()).flatMap((all) => all.map(({ address }) => address));
