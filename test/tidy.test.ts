@@ -2,6 +2,7 @@
 // support/tidy/rules.ts has the rules.
 import { describe, expect, it } from "vitest";
 import { withFixtures } from "./parts/fixtures.ts";
+import { connectTimeouts, opensConnections } from "./support/tidy/connections.ts";
 import * as rules from "./support/tidy/rules.ts";
 import { readTree, type SourceFile } from "./support/tidy/source-tree.ts";
 
@@ -124,6 +125,12 @@ describe("the tree", () => {
       return [];
     });
     expect(wrong).toEqual([]);
+  });
+
+  it("has a connect timeout in every file that opens connections", () => {
+    const paths = tree.filter(opensConnections).map(({ path }) => path);
+    expect(paths.sort()).toEqual(Object.keys(connectTimeouts));
+    expect(paths.filter((path) => !byPath.get(path)!.text.includes(connectTimeouts[path]!))).toEqual([]);
   });
 
   it("keeps files, functions and lines small", () => {

@@ -1,10 +1,9 @@
 // test: lists the files that open connections, each with its connect timeout. Without one, a dead address is
 // dialled for two minutes. A new entry must also pass the host's name, so each attempt resolves it again.
 // Node's `fetch` needs no entry: it resolves the name for each connection, and gives up after 10 s.
-import { expect, it } from "vitest";
-import { readTree } from "./support/tidy/source-tree.ts";
+import type { SourceFile } from "./source-tree.ts";
 
-const opensConnections = [
+const patterns = [
   /import \{[^}]*\b(connect|createConnection|request|get)\b[^}]*\} from "node:(net|tls|https?|http2)"/,
   /import (\* as )?\w+ from "node:(net|tls|https?|http2)"/,
   /import\("node:(net|tls|https?|http2)"\);|nodeTls\(\)\.connect\(|openPlainSocket\(/,
@@ -12,7 +11,7 @@ const opensConnections = [
 ];
 
 /** The code that limits the attempt, including its handshakes. */
-const timeouts: Readonly<Record<string, string>> = {
+export const connectTimeouts: Readonly<Record<string, string>> = {
   "base/real/http-tls.ts": "socket.destroy(new Error(late)), handshakeMs)",
   "base/real/network.ts": "}, timeoutMs)",
   "base/real/tls/connect.ts": "}, timeoutMs)",
@@ -32,12 +31,6 @@ const timeouts: Readonly<Record<string, string>> = {
 const exempt =
   /\.test\.ts$|^(test|examples|bench\/(ceilings|work))\/|launch\/proxied-cluster|contract\/relay/;
 
-it("every file that opens connections has a connect timeout", () => {
-  const files = readTree().filter(
-    ({ path, text }) => !exempt.test(path) && opensConnections.some((pattern) => pattern.test(text)),
-  );
-  expect(files.map(({ path }) => path).sort()).toEqual(Object.keys(timeouts));
-  expect(files.filter(({ path, text }) => !text.includes(timeouts[path]!)).map(({ path }) => path)).toEqual(
-    [],
-  );
-});
+export function opensConnections({ path, text }: SourceFile): boolean {
+  return !exempt.test(path) && patterns.some((pattern) => pattern.test(text));
+}
