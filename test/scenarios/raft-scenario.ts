@@ -393,6 +393,8 @@ function effectText(effect: RaftEffect): string | null {
       return `keep piece ${effect.position}..${effect.position + effect.payload.length}`;
     case "installSnapshot":
       return `install snapshot ${effect.end}/${effect.epoch}`;
+    case "superseded":
+      return "superseded";
     case "transferFailed":
       return "transfer failed";
     case "voterChangeEnded": {
