@@ -121,7 +121,7 @@ export function historyAfter(history: History, done: readonly PartResult[], comm
 
 /**
  * The minute after which no early part starts, given the minute at which the due ones ended. The longest part
- * takes about ten, and a run should end within the hour.
+ * takes about fourteen, and a run should end within the hour.
  */
 export function lastEarlyMinute(dueEnded: number): number {
   return Math.min(48, Math.max(46, dueEnded + 5));
