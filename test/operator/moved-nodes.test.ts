@@ -188,6 +188,6 @@ describe("a second process with the id of a voter", () => {
     for (const node of cluster.nodes) node.crash({ kind: "process" });
     cluster.node(1).start();
     await cluster.world.runFor(12_000);
-    expect(cluster.node(1).running!.problems.list()).toEqual([]);
+    expect(cluster.node(1).running!.problems.list()).toMatchObject([{ kind: "no-quorum" }]);
   });
 });

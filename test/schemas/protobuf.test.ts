@@ -40,7 +40,10 @@ describe("the format", () => {
     ["oneof method { string card = 1; } string iban = 2;", []],
   ])("recognizes a renamed oneof by its members: %s", (body, expected) => {
     const writer = parse(proto3("message M { oneof way { string card = 1; string iban = 2; } }"));
-    const found = protobufProblems(parse(proto3(`message M { ${body} }`)), writer, { candidate: "reader" });
+    const found = protobufProblems(parse(proto3(`message M { ${body} }`)), writer, {
+      candidate: "reader",
+      isLenient: false,
+    });
     expect(found.map(({ problem }) => problem)).toEqual(expected);
   });
 
