@@ -35,18 +35,18 @@ export function releaseAccess(release: string, { metadata, spec }: StatefulSet):
   if (!spec.template.spec.shareProcessNamespace)
     throw new UsageError(`the release ${release} has a chart older than 0.5; upgrade it first`);
   const [host = ""] = variable("KAFKA_OTTLA_PEER_ADVERTISED_LISTENER").split(":");
-  const port = variable("KAFKA_OTTLA_HTTP_LISTENER").split(":").at(-1);
+  const ids = Array.from({ length: spec.replicas }, (_, id) => id);
+  const addressOf = (id: number, portFrom: string): string =>
+    `${host.replace("$(POD_NAME)", `${metadata.name}-${id}`)}:${variable(portFrom).split(":").at(-1)}`;
   const stage = metadata.annotations?.["ottla/security"];
   const ca = "/var/run/ottla/tls/ca.crt";
   const login = { tlsCa: ca, user: "admin", passwordFile: "/var/run/ottla/admin/password" };
   return {
     name: `the Helm release ${release} in the namespace ${metadata.namespace}`,
-    nodes: Array.from({ length: spec.replicas }, (_, id) => ({
-      id,
-      http: `${host.replace("$(POD_NAME)", `${metadata.name}-${id}`)}:${port}`,
-    })),
+    nodes: ids.map((id) => ({ id, http: addressOf(id, "KAFKA_OTTLA_HTTP_LISTENER") })),
     flags: {
-      bootstrap: variable("KAFKA_BOOTSTRAP").split(",")[0]!,
+      // The partition is watched through each of these. The service's one address may lead to the victim.
+      bootstrap: ids.map((id) => addressOf(id, "KAFKA_BOOTSTRAP")).join(","),
       ...((stage === "peers" || stage === "true") && login),
       ...(stage === "true" && { httpCa: ca, httpTokenFile: "/var/run/ottla/admin/metrics-token" }),
     },

@@ -89,7 +89,7 @@ export async function runOnRelease(
   const set = await statefulSetOf(helm, scope);
   const release = releaseAccess(helm, set);
   interruption.signal.throwIfAborted();
-  progress(`${release.name}, bootstrap ${release.flags.bootstrap}`);
+  progress(release.name);
   const name = `${set.metadata.name}-failover-${randomBytes(3).toString("hex")}`;
   const purpose = `run the pod ${name}, which needs an image of Ottla 0.5 or newer`;
   const pod = new Kubectl(purpose, [...scope, ...runArguments(name, set)]);
