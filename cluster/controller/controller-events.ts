@@ -4,6 +4,7 @@ import type { Counter, Gauge, Metrics } from "../../base/ports/metrics.ts";
 import {
   allPartitions,
   type BrokerImage,
+  isDirectoryLost,
   type MetadataDelta,
   type MetadataImage,
   type PartitionImage,
@@ -145,7 +146,9 @@ export function uncleanElections(image: MetadataImage, records: readonly NewReco
     const before = topic?.partitions[record.partitionId ?? -1];
     const leader = record.leader!;
     if (topic === undefined || before === undefined) continue;
-    if (before.isr.includes(leader) || before.elr.includes(leader)) continue;
+    // A replica stays eligible while its directory is missing, but can then only lead with an empty log.
+    const isEligible = before.elr.includes(leader) && !isDirectoryLost(image, before, leader);
+    if (before.isr.includes(leader) || isEligible) continue;
     // The record completes a reassignment, and the leader joined the ISR with it.
     if (record.replicas !== undefined && record.replicas !== null) continue;
     elections.push({ topic: topic.name, partition: before.partition, leader });

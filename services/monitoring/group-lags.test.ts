@@ -34,7 +34,7 @@ function coordinatorOf(groups: GroupImage[], length = 3) {
   const topicOf = (isr: number[]) => ({ partitions: Array.from({ length }, () => ({ leader: 2, isr })) });
   const topics = new Map(Object.entries({ t: topicOf([3, 2]), single: topicOf([2]) }));
   const topicIdsByName = new Map(topics.keys().map((name) => [name, name]));
-  const state = { nowMs: 0, down: -1, asked: [] as number[], delay: Promise.resolve() };
+  const state = { nowMs: 0, end: 10, down: -1, asked: [] as number[], delay: Promise.resolve() };
   const metrics = new MemoryMetrics();
   const codec = peerCodecs.PartitionLagsRequest;
   const lags = new GroupLags({
@@ -57,8 +57,8 @@ function coordinatorOf(groups: GroupImage[], length = 3) {
         if (id === state.down) throw new Error("no response");
         const partitions = codec.decode(codec.encode(request)).partitions.map(({ offsets }) => ({
           logStartOffset: 2,
-          highWatermark: 10,
-          waitedSeconds: offsets.map((offset) => 60 * Math.max(0, 10 - offset)),
+          highWatermark: state.end,
+          waitedSeconds: offsets.map((offset) => 60 * Math.max(0, state.end - offset)),
         }));
         return { partitions };
       },
@@ -139,4 +139,17 @@ it("log sizes name the largest topics, and add up", () => {
   const sizes = logSizes([...replicas, { role: "offline" }] as Partition[]);
   expect(sizes).toHaveLength(501);
   expect(sizes.at(-1)).toEqual({ labels: { topic: "other" }, value: 3 });
+});
+
+it("new records wait in a partition without a commit, unless the group never commits", async () => {
+  const groups = [groupOf("g", { t: [13] }, classicOf([0, 1])), groupOf("never", {}, classicOf([0, 1]))];
+  const { state, values } = coordinatorOf(groups);
+  for (const [end, seconds] of [
+    [10, 0],
+    [11, 60],
+    [13, 180],
+  ]) {
+    Object.assign(state, { end, nowMs: state.nowMs + 60_000 });
+    expect([await values("seconds"), await values("seconds", "never")]).toEqual([[seconds], []]);
+  }
 });

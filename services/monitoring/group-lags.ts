@@ -7,7 +7,7 @@ import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import type { GroupImage } from "../../cluster/coordinator/state/group-image.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { PeerCaller } from "../../proto/peer/peer-api.ts";
-import { type LagSeries, LagSurvey, type SurveyedPartition } from "./lag-survey.ts";
+import { type FirstEnds, type LagSeries, LagSurvey, type SurveyedPartition } from "./lag-survey.ts";
 
 /** The least time between two measurements, however many scrapers there are. */
 const pauseMs = 2_000;
@@ -48,6 +48,7 @@ export interface GroupLagsDeps {
 export class GroupLags {
   readonly #deps: GroupLagsDeps;
   #series: LagSeries | null = null;
+  #firstEnds: FirstEnds = new Map();
   #measuredMs = Number.NEGATIVE_INFINITY;
   #measuring: Promise<void> | null = null;
 
@@ -72,12 +73,13 @@ export class GroupLags {
 
   async #measure(): Promise<void> {
     const { clock, groups, nodeId } = this.#deps;
-    const survey = new LagSurvey(this.#deps.image(), nodeId);
+    const survey = new LagSurvey(this.#deps.image(), nodeId, this.#firstEnds);
     await this.#inTurns([...groups.committedGroups()], (group) => survey.add(group));
     for (let attempt = 0; attempt < attemptsMax; attempt++)
       await Promise.all([...survey.nextQueries()].map(([id, partitions]) => this.#ask(id, partitions)));
     await this.#inTurns(survey.groups, (group) => survey.report(group));
     this.#series = survey.series;
+    this.#firstEnds = survey.firstEnds;
     this.#measuredMs = clock.monotonicMs();
   }
 

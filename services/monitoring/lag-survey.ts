@@ -39,6 +39,14 @@ export type LagSeries = Record<
   Observation[]
 >;
 
+/**
+ * By group and `keyOf`: where a partition without a commit ended when a survey first found it assigned. The
+ * group may have skipped the earlier records, but the later ones wait for it.
+ */
+export type FirstEnds = Map<string, Map<string, number>>;
+
+const keyOf = ({ topicId, partition }: SurveyedPartition): string => `${topicId} ${partition}`;
+
 export class LagSurvey {
   readonly series: LagSeries = {
     partitions: [],
@@ -49,12 +57,16 @@ export class LagSurvey {
     members: [],
   };
   readonly groups: SurveyedGroup[] = [];
+  /** For the next survey. */
+  readonly firstEnds: FirstEnds = new Map();
+  readonly #earlierEnds: FirstEnds;
   readonly #image: MetadataImage;
   readonly #nodeId: number;
   readonly #partitions = new Map<PartitionImage, SurveyedPartition>();
   #uncommitted = 0;
 
-  constructor(image: MetadataImage, nodeId: number) {
+  constructor(image: MetadataImage, nodeId: number, earlierEnds: FirstEnds) {
+    this.#earlierEnds = earlierEnds;
     this.#image = image;
     this.#nodeId = nodeId;
   }
@@ -71,11 +83,18 @@ export class LagSurvey {
         // A client can commit any 64-bit number, but the peer protocol carries safe integers only.
         const position = Math.min(offset, Number.MAX_SAFE_INTEGER);
         group.positions.set(partition, position);
-        if (position >= 0 && !partition.offsets.has(position))
-          partition.offsets.set(position, partition.offsets.size);
       }
     this.#addAssignments(group, image);
+    for (const [at, offset] of group.positions) {
+      const from = this.#waitsFrom(groupId, at, offset);
+      if (from >= 0 && !at.offsets.has(from)) at.offsets.set(from, at.offsets.size);
+    }
     this.groups.push(group);
+  }
+
+  /** The first offset that waits for the group; -1 if that is unknown. */
+  #waitsFrom(groupId: string, at: SurveyedPartition, committed: number): number {
+    return committed >= 0 ? committed : (this.#earlierEnds.get(groupId)?.get(keyOf(at)) ?? -1);
   }
 
   #addAssignments(group: SurveyedGroup, image: GroupImage): void {
@@ -132,14 +151,19 @@ export class LagSurvey {
       void this.series[name].push({ labels: { consumergroup }, value });
     let lags: { at: SurveyedPartition; lag: number }[] = [];
     let seconds = -1;
+    const ends = new Map<string, number>();
     for (const [at, offset] of positions) {
       if (at.response === null) continue;
       const { logStartOffset, highWatermark, waitedSeconds } = at.response;
       lags.push({ at, lag: lagOf({ offset, logStartOffset, highWatermark, isAssigned: true })! });
+      const from = this.#waitsFrom(consumergroup, at, offset);
+      if (offset < 0) ends.set(keyOf(at), from < 0 ? highWatermark : from);
       // Nobody waits for a topic that the members no longer read.
-      if (offset >= 0 && (assignedTopics.size === 0 || assignedTopics.has(at.topic)))
-        seconds = Math.max(seconds, waitedSeconds[at.offsets.get(offset)!] ?? 0);
+      if (from >= 0 && (assignedTopics.size === 0 || assignedTopics.has(at.topic)))
+        seconds = Math.max(seconds, waitedSeconds[at.offsets.get(from)!] ?? 0);
     }
+    // A group without any commit may keep its offsets elsewhere.
+    if (ends.size > 0 && ends.size < lags.length) this.firstEnds.set(consumergroup, ends);
     const count = positions.size + skipped;
     add("members", members);
     if (lags.length < count) add("unknown", count - lags.length);

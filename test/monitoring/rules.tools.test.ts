@@ -107,6 +107,14 @@ describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () =>
       ["ProcessRestarting"],
     ],
     [
+      "missing replicas, while a node restarts every ten minutes",
+      {
+        [of("process_start_time_seconds")]: (minute) => 600 * Math.floor(minute / 10),
+        [of(underReplicated)]: () => 1,
+      },
+      ["UnderReplicated"],
+    ],
+    [
       "an unclean election",
       {
         [of("kafka_controller_controllerstats_uncleanleaderelections_total")]: (minute) => Number(minute > 9),

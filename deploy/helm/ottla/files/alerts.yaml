@@ -94,14 +94,18 @@ groups:
           description: "Read the end of its previous log, and check its memory limit."
           runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaprocessrestarting'
 
-      # During a rolling restart, some broker is nearly always away. The last line waits for its end.
+      # During a rolling restart, some broker is nearly always away. The `unless` waits for its end, but not
+      # for a node that keeps restarting.
       - alert: OttlaBrokerMissing
         expr: |-
           max by (ottla_cluster) (
             kafka_controller_kafkacontroller_fencedbrokercount{ottla_cluster!=""}
             and kafka_controller_kafkacontroller_activecontrollercount{ottla_cluster!=""} == 1
           ) > 0
-          unless on (ottla_cluster) time() - process_start_time_seconds{ottla_cluster!="", ottla_role="node"} < 300
+          unless on (ottla_cluster) (
+            time() - process_start_time_seconds{ottla_cluster!="", ottla_role="node"} < 300
+            and changes(process_start_time_seconds{ottla_cluster!="", ottla_role="node"}[1h]) < 3
+          )
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -112,7 +116,10 @@ groups:
       - alert: OttlaUnderReplicated
         expr: |-
           sum by (ottla_cluster) (kafka_server_replicamanager_underreplicatedpartitions{ottla_cluster!=""}) > 0
-          unless on (ottla_cluster) time() - process_start_time_seconds{ottla_cluster!="", ottla_role="node"} < 300
+          unless on (ottla_cluster) (
+            time() - process_start_time_seconds{ottla_cluster!="", ottla_role="node"} < 300
+            and changes(process_start_time_seconds{ottla_cluster!="", ottla_role="node"}[1h]) < 3
+          )
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -134,7 +141,7 @@ groups:
       # The excluded kinds need no action, or have alerts of their own.
       - alert: OttlaNodeProblem
         expr: |-
-          ottla_node_problems{ottla_cluster!="", kind!~"logs-set-aside|directory-outdated",
+          ottla_node_problems{ottla_cluster!="", kind!~"logs-set-aside|directory-outdated|voters-unlisted",
             kind!~"no-quorum|below-min-isr|commits-stalled|disk-full|directory-failed|directory-missing"} > 0
         for: 5m
         labels: { severity: warning }
@@ -202,7 +209,10 @@ groups:
       - alert: OttlaGroupLagUnknown
         expr: |-
           count by (ottla_cluster) (ottla_groups_lag_unknown_partitions{ottla_cluster!=""})
-          unless on (ottla_cluster) time() - process_start_time_seconds{ottla_cluster!="", ottla_role="node"} < 300
+          unless on (ottla_cluster) (
+            time() - process_start_time_seconds{ottla_cluster!="", ottla_role="node"} < 300
+            and changes(process_start_time_seconds{ottla_cluster!="", ottla_role="node"}[1h]) < 3
+          )
         for: 15m
         labels: { severity: warning }
         annotations:
