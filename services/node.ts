@@ -36,6 +36,7 @@ import { withCallStreams } from "./peer/call-stream.ts";
 import { awaitedDirectories } from "./problems/awaited-directories.ts";
 import { missingQuorum } from "./problems/missing-quorum.ts";
 import { NodeProblems } from "./problems/node-problems.ts";
+import { voterProblems } from "./problems/voter-problems.ts";
 import type { Audit } from "./security/audit-event.ts";
 import { openAudit } from "./security/audit-log.ts";
 import { loadBootstrapUser } from "./security/bootstrap-user.ts";
@@ -208,6 +209,7 @@ export class RunningNode {
       partitions,
     });
     this.problems.add(missingQuorum(env.clock, raft));
+    this.problems.add(voterProblems(config, clusterId, raft));
     this.problems.add(() => this.brokerServer?.registrationProblems() ?? []);
     this.problems.add(awaitedDirectories(nodeId, () => metadata.image));
     this.problems.add(() => this.brokerServer?.reachability.problems() ?? []);
@@ -366,6 +368,7 @@ function createRaft(
     trailingOffsets: config.metadataTrailingRecords,
     // Otherwise an empty disk means another cluster id, or a directory that does not vote.
     mayHaveLostLog: config.clusterId !== null && config.voters[0]?.directoryId === null,
+    lacksClusterId: config.clusterId === null,
     mayVote: config.isController,
     versionMax: knownVersions.max,
     onTimelineEvent: ({ kind, ...detail }) => timeline.addOwn(kind, detail),

@@ -59,7 +59,8 @@ export function nextStepLines({ nodeId, voters }: Survivor, { lostIds }: Recover
     ...(voterIds.includes(nodeId) ? [] : [promote]),
     ...(kept.length === 0 ? [] : [rejoin]),
     `Start node ${nodeId}, and then any other survivors.`,
-    "Replace the lost nodes one at a time, with the same ids and empty directories. Groups and writes\n" +
+    "Replace the lost nodes one at a time, with the same ids and empty directories. Their settings\n" +
+      `     must have this cluster.id, and node ${nodeId} in controller.quorum.voters. Groups and writes\n` +
       "     with acks=all wait until their partitions have min.insync.replicas again.",
     `Follow the advice of \`${ottlaCommand("cluster status")}\` until it has none.`,
   ];

@@ -68,8 +68,8 @@ function leftOutBrokers({ brokers, topics }: ClusterReport, command: CommandLine
   });
 }
 
-/** A leader sees only its own partitions; `partitionFindings` covers all of them. */
-const kindsFromMetadata = ["below-min-isr"];
+/** A broker sees only its own partitions and vote; `partitionFindings` and `quorumFindings` cover all. */
+const kindsFromMetadata = ["below-min-isr", "not-voting"];
 /** Its cause is usually a problem of another broker. */
 const effectKind = "commits-stalled";
 

@@ -58,7 +58,7 @@ export class StoredMetadata {
     this.#directory = directory;
     this.#storage = storage;
     this.#folder = `${directory.path}/${folderName}`;
-    const { formerVoter } = storage;
+    const formerVoter = storage.formerVoter === "emptied" ? null : storage.formerVoter;
     this.survivor = { ...directory.identity, ...replay(env, storage, log), formerVoter };
   }
 

@@ -56,3 +56,80 @@ it("stops without harming the members if it has started a new cluster while they
   first.start();
   await expectWhole(cluster);
 });
+
+it("is warned of its settings, and stops for good if it has made up a cluster id", async () => {
+  const cluster = await withoutFirstDisk();
+  const first = cluster.node(1);
+  const { config } = first;
+  first.config = { ...config, clusterId: null };
+  first.start();
+  await cluster.until("it stops", () => !first.isUp);
+  expect(cluster.world.logs.tail(400)).toContain("an older one still has it as a voter");
+  expect(first.machine.disk.files().map(({ path }) => path)).toContain(
+    "/data/__cluster_metadata-0/former-voter",
+  );
+  first.loseDisk();
+  first.config = config;
+  first.start();
+  await expectWhole(cluster);
+  expect(first.running!.problems.list()).toMatchObject([{ kind: "voters-unlisted" }]);
+});
+
+it("reports that it does not vote, if it may not add itself", async () => {
+  const cluster = await withoutFirstDisk();
+  const first = cluster.node(1);
+  first.config = { ...first.config, autoJoin: false };
+  first.start();
+  await cluster.until("it is ready", () => first.running?.notReady().length === 0);
+  expect(first.running!.problems.list()).toMatchObject([{ kind: "not-voting" }]);
+});
+
+it("keeps serving when a stray node with a log of its own connects", async () => {
+  const cluster = await VirtualBrokers.start(
+    2,
+    (id) => ({ "controller.quorum.voters": `${id}@n${id}:1` }),
+    [2],
+  );
+  const first = cluster.node(1);
+  const stray = cluster.node(2);
+  stray.crash({ kind: "process" });
+  first.start();
+  await cluster.until("it leads", () => first.running?.notReady().length === 0);
+  stray.config = { ...stray.config, voters: first.config.voters };
+  stray.start();
+  await cluster.world.runFor(10_000);
+  expect(cluster.world.logs.tail(400)).toContain("node 2 belongs to an older cluster");
+  expect(first.running?.notReady()).toEqual([]);
+});
+
+it("takes no entries from two emptied voters that have founded a cluster without it", async () => {
+  const cluster = await VirtualBrokers.start(3);
+  const first = cluster.node(1);
+  await cluster.world.runFor(3_000);
+  const { logEnd } = first.running!.raft.status()!;
+  for (const node of cluster.nodes) node.crash({ kind: "process" });
+  for (const node of cluster.nodes.slice(1)) {
+    node.loseDisk();
+    node.start();
+  }
+  await cluster.world.runFor(5_000);
+  await cluster.run(cluster.admin.createTopics([{ name: "new", partitions: 50, replicationFactor: 2 }]));
+  first.start();
+  await cluster.world.runFor(10_000);
+  expect(first.running?.raft.status()).toMatchObject({ logEnd, leaderId: -1 });
+  expect(first.running!.problems.warnings().join()).toContain("node 2 has lost its disk");
+});
+
+it("counts as an unclean leader of a partition that only its lost disk had", async () => {
+  const cluster = await VirtualBrokers.start(3);
+  const first = cluster.node(1);
+  await cluster.run(cluster.admin.createTopics([{ name: "t", replicaAssignments: [[1]] }]));
+  await cluster.write("t", 10);
+  first.crash({ kind: "power" });
+  first.loseDisk();
+  first.start();
+  await cluster.until("it is ready", () => first.running?.notReady().length === 0);
+  expect(cluster.world.logs.tail(400)).not.toContain("may lack");
+  await cluster.run(cluster.admin.electLeaders({ election: "unclean" }));
+  await cluster.until("it is reported", () => cluster.world.logs.tail(400).includes("may lack"));
+});

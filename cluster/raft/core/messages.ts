@@ -32,13 +32,14 @@ export type MessageFields = Partial<RaftMessage> & Pick<RaftMessage, "kind" | "t
 
 /** Fields that are not given get empty values. */
 export function makeMessage(
-  from: { nodeId: number; directoryId: string; clusterId: string; versionMax: number },
+  from: { nodeId: number; directoryId: string; clusterId: string; versionMax: number; foundedMs?: number },
   fields: MessageFields,
 ): RaftMessage {
   return {
     clusterId: from.clusterId,
     fromId: from.nodeId,
     fromDirectoryId: from.directoryId,
+    foundedMs: from.foundedMs ?? 0,
     previousEnd: 0,
     previousEpoch: 0,
     payload: noBytes,

@@ -141,6 +141,10 @@ export class RaftState {
   lastRound = 0;
   receiving: SnapshotReceiving | null = null;
 
+  /** A node of another cluster with the same id has been reported (founding.ts). */
+  hasMetOtherCluster = false;
+  private firstTimestamp: number | null = null;
+
   private effects: RaftEffect[] = [];
   private outbox: RaftMessage[] = [];
   /** The last hard state that was handed to the owner for writing. It may not be on disk yet. */
@@ -222,6 +226,18 @@ export class RaftState {
   }
 
   // ---- The log ----
+
+  /** The timestamp of the log's first entry; 0 if that is deleted, or not known to be committed. */
+  get foundedMs(): number {
+    const { log } = this;
+    if (log.startOffset > 0 || (this.commitEnd === 0 && !this.voters.isRecorded)) return 0;
+    if (this.firstTimestamp === null && log.end > 0)
+      this.firstTimestamp = batch.maxTimestamp(
+        log.read({ from: 0, upTo: log.end, maxBytes: 1, minOneBatch: true }),
+        0,
+      );
+    return this.firstTimestamp ?? 0;
+  }
 
   lastPoint(): LogPoint {
     return lastPoint(this.log, this.snapshot);

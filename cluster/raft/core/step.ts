@@ -51,8 +51,7 @@ import { dropOldHint, noteSeeker, onVoters, sendVoters, tickSeekers } from "./le
 import { isFromLeader, reasonToReject } from "./messages.ts";
 import { RaftState } from "./state.ts";
 import { onChangeVoters } from "./voter-changes.ts";
-import type { VoterSet } from "./voters.ts";
-import { encodeVoters } from "./voters.ts";
+import { encodeVoters, type VoterSet } from "./voters.ts";
 
 export class RaftCore {
   /** For status and tests. Only steps change it. */
@@ -190,14 +189,13 @@ export class RaftCore {
       state.note("warn", `ignoring a message: ${why}`, fields);
       return;
     }
-    if (!checkGeneration(state, message)) return;
+    if (!checkGeneration(state, message) || !checkFounding(state, message)) return;
     if (message.kind === "vote" || message.kind === "preVote") {
       // Bypasses `receiveInTerm`, because a node that hears from a leader ignores a candidate's term.
       onVoteRequest(state, message);
       const isVoter = state.voterSet.has(message.fromId, message.fromDirectoryId);
       if (message.kind === "preVote" && !isVoter) this.replyToHello(message);
     } else if (message.kind === "hello") {
-      checkFounding(state, message);
       this.replyToHello(message);
       noteSeeker(state, message.fromId);
       onVoterConnected(state, message);

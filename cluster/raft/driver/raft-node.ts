@@ -21,6 +21,7 @@ import type { ReplicaLog } from "../../log/replica-log.ts";
 import { Pace } from "../../machine/pace.ts";
 import type { AppendResult, Journal } from "../../machine/state-machine.ts";
 import type { RaftEvent, SnapshotMark, Voter, VoterChange } from "../core/events.ts";
+import { hasReplacedVoter } from "../core/founding.ts";
 import { isSoughtInVain } from "../core/leader-discovery.ts";
 import { mergeAppends } from "../core/messages.ts";
 import { RaftCore } from "../core/step.ts";
@@ -50,6 +51,9 @@ interface Running {
 
 /** After its disk was full, the node may lead again once this many bytes are free. */
 const roomToLead = 64 * 1024;
+
+/** An older cluster than this does not stop for another one, which has more likely got a wrong address. */
+const newClusterMs = 24 * 60 * 60 * 1_000;
 
 const handoverTexts: Readonly<Record<Unfitness, string>> = {
   unreachable:
@@ -105,10 +109,12 @@ export class RaftNode {
     const { env, options, log } = this;
     const { nodeId, directoryId, folder, events } = options;
     const storage = await openStorage({ env, folder, nodeId, directoryId, log });
-    if (this.isStopped || storage.formerVoter === "refused") {
+    const mark = storage.formerVoter;
+    const isRefused = mark === "refused" || (mark === "emptied" && options.lacksClusterId === true);
+    if (this.isStopped || isRefused) {
       await storage.snapshots.close();
-      if (this.isStopped) return;
-      throw new ForeignDirectoryError(formerVoterText(folder));
+      if (isRefused) throw new ForeignDirectoryError(formerVoterText(folder, mark));
+      return;
     }
     const { snapshot } = storage;
     const running = this.assemble(storage);
@@ -158,7 +164,7 @@ export class RaftNode {
       hello: (toId) => core.hello(toId),
       slowdown: () => this.pace.slowdown,
       onMessage: (message) => this.received(message),
-      intercept: (message, stream) => twinCheck.respond(message, stream),
+      intercept: (message, stream) => twinCheck.respond(message, stream) || this.meetsFormerCluster(message),
       onBroken: (id) => this.broken(id),
       onRefused: (id) => this.refused(id),
       onTimelineEvent: (event) => options.onTimelineEvent?.(event),
@@ -202,7 +208,7 @@ export class RaftNode {
       snapshots,
       onTimelineEvent: (event) => options.onTimelineEvent?.(event),
       onTransferFailed: () => this.transferWaiters.settle(false),
-      onSuperseded: () => void this.superseded(),
+      onSuperseded: () => void this.retire("refused"),
       onVoterChangeEnded: (number, refusal) => this.voterRequests.ended(number, refusal),
     });
     return { core, runner, transport, twinCheck, applyQueue, voteWriter, snapshots };
@@ -523,12 +529,22 @@ export class RaftNode {
     this.transferWaiters.settle(true);
   }
 
-  private async superseded(): Promise<void> {
+  /** Without a configured cluster id, a node that has lost its disk makes one up. */
+  private meetsFormerCluster(hello: RaftMessage): boolean {
+    const { lacksClusterId, clusterId } = this.options;
+    if (!lacksClusterId || hello.clusterId === clusterId || this.isStopped) return false;
+    const { state } = this.running!.core;
+    const isNew = state.foundedMs === 0 || this.clock.wallMs() - state.foundedMs < newClusterMs;
+    if (isNew && hasReplacedVoter(state, hello)) void this.retire("emptied");
+    return this.isStopped;
+  }
+
+  private async retire(mark: "refused" | "emptied"): Promise<void> {
     const { env, folder } = this.options;
     this.isStopped = true;
-    // Without the mark, the next process stops as soon as it hears from the recovered cluster.
-    await markFormerVoter(env.disk, folder, generationOf(this.log.end), "refused").catch(() => {});
-    this.clock.endOfTurn(() => env.host.halt(formerVoterText(folder)));
+    // Without the mark, the next process stops as soon as it hears from the other cluster.
+    await markFormerVoter(env.disk, folder, generationOf(this.log.end), mark).catch(() => {});
+    this.clock.endOfTurn(() => env.host.halt(formerVoterText(folder, mark)));
   }
 
   // ---- Errors ----

@@ -57,6 +57,8 @@ export interface RaftNodeOptions {
   readonly mayVote?: boolean;
   /** As the only voter with an empty log, it first listens for an existing cluster (founding.ts). */
   readonly mayHaveLostLog?: boolean;
+  /** No setting confirms `clusterId`. */
+  readonly lacksClusterId?: boolean;
   /** The largest metadata.version that this node supports. Default: 0. */
   readonly versionMax?: number;
   /** All configured voters. */

@@ -709,6 +709,8 @@ export interface RaftMessage {
   seekers: number;
   /** append: by which factor the leader stretches its own timeouts, because it keeps stalling. Its followers do the same. 0 if it does not, and from older releases. */
   slowdown: number;
+  /** The timestamp of the first entry of the sender's log, which tells two clusters with one id apart. 0 if that entry is uncommitted or deleted, and from older releases. */
+  foundedMs: number;
 }
 
 export const raftMessageTable: MessageTable<RaftMessage> = {
@@ -736,6 +738,7 @@ export const raftMessageTable: MessageTable<RaftMessage> = {
     { id: 20, name: "echo", type: "bool" },
     { id: 21, name: "seekers", type: "uint32" },
     { id: 22, name: "slowdown", type: "uint32" },
+    { id: 23, name: "foundedMs", type: "sint64" },
   ],
 };
 

@@ -14,6 +14,7 @@ export class RecoveryRun extends ScriptedRun {
   /** The voters whose disks are from before the recovery. */
   readonly #former = new Set<SimNode>();
   readonly #refused = new Set<SimNode>();
+  #hasSecondCluster = false;
 
   async execute(): Promise<void> {
     const { cluster, random } = this;
@@ -37,6 +38,7 @@ export class RecoveryRun extends ScriptedRun {
 
   protected expects(node: SimNode, failure: unknown): boolean {
     if (String(failure).includes("rebuilt while this broker was running")) return !node.config.isController;
+    if (this.#hasSecondCluster) return String(failure).includes("ottla cluster recover");
     if (!this.#former.has(node) || !String(failure).includes("--rejoin")) return false;
     this.#refused.add(node);
     return true;
@@ -58,7 +60,8 @@ export class RecoveryRun extends ScriptedRun {
     });
     const wiped = lost.filter(() => random.chance(0.5));
     for (const node of wiped) node.loseDisk();
-    if (wiped.length === lost.length && !isStale) await this.#startEmpty(lost);
+    if (wiped.length === lost.length)
+      await (isStale ? this.#foundWithout(survivor, lost) : this.#startEmpty(lost));
     // The operator may overlook a broker.
     await this.stop(
       cluster.nodes.filter((node) => voters.includes(node) || random.chance(0.7)),
@@ -117,6 +120,20 @@ export class RecoveryRun extends ScriptedRun {
       this.cluster.nodes.every(({ running }) => running?.raft.leaderId() === -1),
       () => `after ${this.history.join("; ")}`,
     );
+  }
+
+  /** The emptied voters found a cluster while no survivor runs. One that starts late must keep its log. */
+  async #foundWithout(survivor: SimNode, lost: readonly SimNode[]): Promise<void> {
+    const { nodes } = this.cluster;
+    await this.stop(nodes, "crash");
+    this.start(lost);
+    await this.runFor(4_000);
+    this.#hasSecondCluster = true;
+    this.start([survivor]);
+    await this.runFor(3_000);
+    await this.stop(nodes, "crash");
+    this.#hasSecondCluster = false;
+    for (const node of lost) node.loseDisk();
   }
 
   // ---- The command ----
