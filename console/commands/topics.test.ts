@@ -23,7 +23,7 @@ test.each(["orders", "-x"])("the commands for topic %s", async (name) => {
     flags: { id: "-id" },
   });
   expect(await parseCommand(addPartitionsCommand(name, 4))).toMatchObject({
-    operands: [name],
+    operands: [[name]],
     flags: { partitions: 4 },
   });
   expect(await parseCommand(deleteRecordsCommand(name, 0, 7))).toMatchObject({

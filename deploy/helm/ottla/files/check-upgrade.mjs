@@ -18,6 +18,9 @@ function checkSettings() {
   if (status === 0) console.log(stdout.trim());
   else if (stderr.includes("unknown option '--check'"))
     console.log("this image is too old to check settings");
+  // An injector, such as Vault's, may supply that file to the nodes' pods only.
+  else if (stderr.includes("cannot be read: ENOENT"))
+    console.log(`the settings cannot be checked: ${stderr.trim()}`);
   else throw new Error(`a node would not start: ${stderr.replace(/^ottla: (\S+ line \d+: )?/, "").trim()}`);
 }
 

@@ -54,7 +54,8 @@ spec:
         {{- end }}
   volumes:
     - { name: tmp, emptyDir: {} }
-    # For extra init containers that mount it.
+    # For extra init containers that mount them.
+    - { name: shared, emptyDir: {} }
     - { name: data, emptyDir: {} }
     {{- if .Values.security.enabled }}
     - name: tls
