@@ -51,6 +51,8 @@ export interface NodeOptions {
   httpListens?: (address: HostPort) => void;
   /** Resolves with the reason to stop. By default at a signal, and when the parent process ends. */
   stopRequested?: Promise<string>;
+  /** Resolves if the settings prove to be wrong after the start. The node then stops with exit code 2. */
+  refused?: Promise<Error>;
 }
 
 interface NodeListeners {
@@ -86,7 +88,7 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   for (const warning of [...(options.warnings ?? []), ...config.warnings]) env.log.warn({}, warning);
   const tls = new NodeTls(config.values, env);
   const peerTls = peerTlsOf(config, env, tls);
-  const signalled = options.stopRequested ?? stopSignal();
+  const signalled = stopReason(options);
   const extras = parent === null ? await extraBrokersOf(config, env) : null;
   const stopRequested = extras === null ? signalled : Promise.race([signalled, extras.failed]);
   const cleanerThread = new CleanerThread((reason) =>
@@ -170,7 +172,7 @@ function watchStranded(node: RunningNode, stranded: StrandedReplicas): void {
 
 function exit(extras: ExtraBrokers | null): never {
   const failure = extras?.failure ?? null;
-  if (failure === null) process.exit(0);
+  if (failure === null) process.exit();
   process.stderr.write(`ottla: ${failure.message}\n`);
   process.exit(failure instanceof ConfigError ? failure.exitCode : 1);
 }
@@ -308,6 +310,15 @@ function openKafkaListeners(
     connectionsPerAddressMax: config.connectionsPerAddressMax,
     connectionIdleMs: config.connectionIdleMs,
   });
+}
+
+function stopReason({ stopRequested = stopSignal(), refused }: NodeOptions): Promise<string> {
+  const fail = ({ message }: Error): string => {
+    process.stderr.write(`ottla: ${message}\n`);
+    process.exitCode = 2;
+    return message;
+  };
+  return refused === undefined ? stopRequested : Promise.race([stopRequested, refused.then(fail)]);
 }
 
 function stopSignal(): Promise<string> {

@@ -34,6 +34,7 @@ import {
   preReleaseVersions,
 } from "../metadata/metadata-version.ts";
 import { type RegisteredLogs, registeredBrokerRecords, withBrokers } from "./elections.ts";
+import { regrowthRecords } from "./internal-replicas.ts";
 import type { ApiError, ControllerDecision, ControllerSettings } from "./settings.ts";
 
 /** The broker epoch is known only when the record is committed. */
@@ -287,5 +288,11 @@ export function decideUnregisterBroker(
     return fail("INVALID_REQUEST", text);
   }
   const reply = { throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null };
-  return { records: [{ type: "UnregisterBroker", brokerId, brokerEpoch: broker.epoch }], reply };
+  return {
+    records: [
+      { type: "UnregisterBroker", brokerId, brokerEpoch: broker.epoch },
+      ...regrowthRecords(image, brokerId),
+    ],
+    reply,
+  };
 }

@@ -11,7 +11,9 @@ import {
   machineOf,
   type PartitionImage,
 } from "../metadata/image.ts";
+import { offsetsTopic, transactionsTopic } from "../metadata/internal-topics.ts";
 import type { NewRecord } from "../metadata/records.ts";
+import { schemasTopic } from "../metadata/schema-registry.ts";
 import type { ControllerSettings } from "./settings.ts";
 
 /** Stored among a topic's settings, where clients and earlier releases do not see it. */
@@ -37,10 +39,20 @@ export function growthTarget(image: MetadataImage, topicName: string, settings: 
   return machines < Math.min(configured, partialFactorMin) ? 0 : Math.min(configured, machines);
 }
 
-/** From this record on, the topic no longer grows by itself. */
-export function factorChosenRecord(topicName: string): NewRecord {
+/** From this record on, the topic no longer grows by itself. The value null undoes that. */
+export function factorChosenRecord(topicName: string, value: "true" | null = "true"): NewRecord {
   const resource = { resourceType: resourceTypes.topic, resourceName: topicName };
-  return { type: "Config", ...resource, name: factorChosenMark, value: "true" };
+  return { type: "Config", ...resource, name: factorChosenMark, value };
+}
+
+/** A topic that is on all remaining nodes was lowered for lack of room, so it may grow again. */
+export function regrowthRecords(image: MetadataImage, removedId: number): NewRecord[] {
+  const others = [...image.brokers.keys()].filter((id) => id !== removedId);
+  const machines = new Set(others.map((id) => machineOf(image, id))).size;
+  return [offsetsTopic, transactionsTopic, schemasTopic]
+    .filter((name) => image.configs.get(`topic:${name}`)?.has(factorChosenMark))
+    .filter((name) => findTopic(image, name)?.partitions.every(({ replicas }) => replicas.length >= machines))
+    .map((name) => factorChosenRecord(name, null));
 }
 
 /** Holds growth back while partitions move: the rest of an operator's plan would undo it. */

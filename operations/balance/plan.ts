@@ -15,22 +15,26 @@ export function planBalance(input: {
   readonly partitions: readonly PlanPartition[];
   /** Only drains brokers and leaves the other replicas where they are. */
   readonly onlyEmpty?: boolean;
+  /** Topics that drop a replica if no broker can take it, and how many they must keep. */
+  readonly replicasMin?: ReadonlyMap<string, number> | undefined;
 }): BalancePlan {
   const state = new PlanState(input.brokers, input.partitions);
   const before = state.shares();
-  const stuck = emptyBrokers(state);
+  const stuck = emptyBrokers(state, input.replicasMin);
   if (input.onlyEmpty !== true) evenReplicas(state);
   evenLeaders(state);
   return { moves: state.moves(), before, after: state.shares(), stuck };
 }
 
-function emptyBrokers(state: PlanState): BalancePlan["stuck"] {
+function emptyBrokers(state: PlanState, replicasMin?: ReadonlyMap<string, number>): BalancePlan["stuck"] {
   const stuck: StuckReplica[] = [];
   for (const at of state.indexes()) {
+    const least = replicasMin?.get(state.nameOf(at).topic) ?? Number.POSITIVE_INFINITY;
     for (const broker of state.replicasOf(at)) {
       if (!state.gives(broker)) continue;
       const chosen = state.isOffline(at) ? null : state.leastLoadedFor(at, broker);
       if (chosen !== null) state.replace(at, broker, chosen);
+      else if (!state.isOffline(at) && state.replicasOf(at).length > least) state.drop(at, broker);
       else stuck.push({ ...state.nameOf(at), broker, why: whyStuck(state, at) });
     }
   }
@@ -207,6 +211,13 @@ class PlanState {
     setOf(this.#leads, to).add(at);
   }
 
+  drop(at: Index, id: number): void {
+    const replicas = this.#replicas[at]!;
+    if (replicas[0] === id) this.preferLeader(at, replicas[1]!);
+    replicas.splice(replicas.indexOf(id), 1);
+    this.#count(at, id, -1);
+  }
+
   /** Makes `to`, which has a replica, the preferred leader. */
   preferLeader(at: Index, to: number): void {
     const replicas = this.#replicas[at]!;
@@ -238,7 +249,7 @@ class PlanState {
     const moves: PlannedMove[] = [];
     for (const [at, { topic, partition, replicas: from, bytes }] of this.#partitions.entries()) {
       const to = this.#replicas[at]!;
-      if (to.every((id, index) => id === from[index])) continue;
+      if (from.every((id, index) => id === to[index])) continue;
       const copies = to.filter((id) => !from.includes(id)).length;
       moves.push({ topic, partition, from, to: [...to], bytes: copies * bytes });
     }

@@ -10,6 +10,8 @@ export interface ClusterLayout {
   readonly away: readonly number[];
   /** The first broker of the node, for each extra broker in `away`. */
   readonly awayParents: ReadonlyMap<number, number | undefined>;
+  /** The min.insync.replicas of the topics that gain replicas by themselves. */
+  readonly growing?: ReadonlyMap<string, number>;
 }
 
 /** Requires that no broker is `away`: the plan would drain it. */
@@ -25,8 +27,24 @@ export function drainRefusal({ brokers, away }: ClusterLayout, ids: readonly num
   return `there is no broker ${unknown}, and no replica is assigned to it; the brokers are ${known}`;
 }
 
+/** Topics that grow with the cluster also shrink with it, but only if that completes the drain. */
 export function planDrain(layout: ClusterLayout, ids: readonly number[]): BalancePlan {
-  return planBalance({ brokers: standingsOf(layout, ids), partitions: layout.partitions, onlyEmpty: true });
+  const input = { brokers: standingsOf(layout, ids), partitions: layout.partitions, onlyEmpty: true };
+  const plan = planBalance(input);
+  // Replicas on a broker that is down would not count toward min.insync.replicas.
+  if (plan.stuck.length === 0 || layout.away.some((id) => !ids.includes(id))) return plan;
+  const shrunk = planBalance({ ...input, replicasMin: layout.growing });
+  return shrunk.stuck.length === 0 ? shrunk : { ...plan, stuck: shrunk.stuck };
+}
+
+/** Null if the drain keeps every replication factor. */
+export function dropWarning({ moves }: BalancePlan): string | null {
+  const topics = new Set(moves.flatMap(({ topic, from, to }) => (to.length < from.length ? [topic] : [])));
+  if (topics.size === 0) return null;
+  return (
+    `${[...topics].join(", ")} will have fewer replicas, because no other broker can take them; they grow ` +
+    "again once the drained broker is removed and a node joins"
+  );
 }
 
 /** `ids` are the brokers to drain. */

@@ -220,7 +220,33 @@ export async function clusterSnapshot(admin: AdminClient): Promise<ClusterSnapsh
       bytes.size - partitions.filter(({ topic, partition }) => bytes.has(`${topic} ${partition}`)).length,
     away,
     awayParents: new Map(registered.map(({ id, parentId }) => [id, parentId])),
+    // Moving partitions does not require the right to read settings.
+    growing: await growingTopics(admin, [...up], topics).catch(() => new Map()),
   };
+}
+
+async function growingTopics(
+  admin: AdminClient,
+  ids: readonly number[],
+  topics: readonly TopicDescription[],
+): Promise<Map<string, number>> {
+  const own = topics
+    .map(({ name }) => name)
+    .filter((name) => ["__consumer_offsets", "__transaction_state", "_schemas"].includes(name));
+  if (own.length === 0) return new Map();
+  const registries = (await admin.describeConfigs(ids.map((id) => ({ type: "broker", id })))).flatMap(
+    ({ configs }) => configs.filter(({ name }) => name === "ottla.schemas.listener"),
+  );
+  // Apache Kafka has no such setting, and none of its topics grow.
+  if (registries.length === 0) return new Map();
+  const names = own.filter((name) => name !== "_schemas" || registries.some(({ value }) => value));
+  const found = await admin.describeConfigs(names.map((name) => ({ type: "topic", name })));
+  return new Map(
+    found.map(({ configs }, at) => [
+      names[at]!,
+      Number(configs.find(({ name }) => name === "min.insync.replicas")!.value),
+    ]),
+  );
 }
 
 /** Topics that exist, including internal ones. It tries again if a topic is deleted while it is described. */

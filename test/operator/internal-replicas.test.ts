@@ -3,6 +3,8 @@ import { expect, it } from "vitest";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import { findTopic, isReassigning, type PartitionImage } from "../../cluster/metadata/image.ts";
 import { offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
+import { dropWarning, planDrain } from "../../operations/balance/planning.ts";
+import { clusterSnapshot, startMoves } from "../../operations/balance/reassignment.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
 /** Node 1 runs alone, and has created both topics. */
@@ -106,4 +108,29 @@ it("waits for an operator's reassignment, and then spreads over the racks", asyn
   expect(factors(offsetsTopic)).toEqual([1]);
   await join(2);
   for (const { isr } of of(offsetsTopic)) expect(isr.map(rackOf).sort()).toEqual(["a", "b", "c"]);
+});
+
+it("shrinks when one of two nodes is replaced, and grows again with the next node", async () => {
+  const { cluster, factors, hasGrown, join, reassign, transact } = await oneNode(4);
+  const { admin } = cluster;
+  const drain = async (...ids: number[]) => planDrain(await cluster.run(clusterSnapshot(admin)), ids);
+  await join(2, 3);
+  // One replica would be fewer than min.insync.replicas.
+  expect((await drain(2, 3)).stuck).toHaveLength(8);
+  await reassign("t", [1, 2, 3]);
+  const blocked = await drain(2);
+  expect([blocked.stuck[0]!.topic, dropWarning(blocked)]).toEqual(["t", null]);
+  await reassign("t", [1, 2]);
+
+  const plan = await drain(2);
+  expect([plan.stuck, dropWarning(plan)]).toEqual([[], expect.stringContaining(offsetsTopic)]);
+  await cluster.run(startMoves(admin, plan.moves));
+  await cluster.world.runFor(30_000);
+  expect([offsetsTopic, transactionsTopic].map(factors)).toEqual([[2], [2]]);
+  cluster.node(2).crash({ kind: "process" });
+  await cluster.world.runFor(15_000);
+  await cluster.run(admin.unregisterBroker(2));
+  await transact();
+  await join(4);
+  expect([offsetsTopic, transactionsTopic].map(hasGrown)).toEqual([true, true]);
 });

@@ -299,7 +299,7 @@ export const parts: readonly Part[] = [
   {
     name: "growing",
     about: "one node that grows to three and then loses its disk, and changes of the replication factor",
-    files: ["test/process/growing.test.ts"],
+    files: ["test/process/{growing,rejoin}.test.ts"],
     needs: [],
     covers: ["cluster/controller/", "cluster/raft/", "operations/balance/", "cli/cluster/", "cli/topics/"],
   },

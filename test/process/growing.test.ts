@@ -136,10 +136,10 @@ it("a throttled change of the factor can be interrupted, repeated and undone", {
   expect(await throttleOf(admin, 1)).toBeNull();
   await ottlaJson(alter("1"));
 
-  // A broker that is not a controller also starts while the cluster is down.
+  // A broker that is not a controller waits while the cluster is down.
   await cluster.stop();
   const second = cluster.start(2, []);
-  await until("node 2 has started", () => cluster.nodes.get(2)!.output().includes("from that folder"));
+  await until("node 2 waits", () => cluster.nodes.get(2)!.output().includes("waiting for it"));
   await Promise.all([cluster.start(1), second]);
   await expect.poll(() => leaders(1), { timeout: 60_000 }).toEqual([1, 1, 2, 2]);
 });

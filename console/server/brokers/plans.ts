@@ -5,6 +5,7 @@ import type { Admin } from "../../../client/index.ts";
 import type { BalancePlan } from "../../../operations/balance/plan.ts";
 import {
   drainRefusal,
+  dropWarning,
   nodeOf,
   planDrain,
   planRebalance,
@@ -60,7 +61,13 @@ export class Plans {
     const made = drain.length === 0 ? planRebalance(snapshot) : planDrain(snapshot, drain);
     const registry = await registryWarning(this.#admin, snapshot, drain);
     const racks = rackWarning(snapshot, made);
-    const warnings = [racks && `${racks}.`, registry && sentence(registry), ...gapsIn(snapshot, drain)];
+    const drops = dropWarning(made);
+    const warnings = [
+      racks && `${racks}.`,
+      drops && `${drops}.`,
+      registry && sentence(registry),
+      ...gapsIn(snapshot, drain),
+    ];
     const plan = { ...made, id: randomUUID(), drain, warnings: warnings.filter((one) => one !== null) };
     this.#kept.set(plan.id, { plan, snapshot });
     if (this.#kept.size > keptMax) this.#kept.delete(this.#kept.keys().next().value!);

@@ -1,0 +1,120 @@
+// Keeps `ottla broker join` from starting with another cluster's folder, or as an open broker of a secured
+// cluster. Each broker enforces logins and ACLs by its own settings, so an open one opens the whole cluster.
+import { setTimeout } from "node:timers/promises";
+import { messageOf } from "../../base/message-of.ts";
+import type { Address } from "../../base/ports/network.ts";
+import { realClientEnv } from "../../base/real/client-env.ts";
+import { Connection } from "../../client/connection/connection.ts";
+import { brokerError, hasBrokerCode, hasClientCode, isRetriable } from "../../client/errors.ts";
+import { addressText, parseBootstrap } from "../../client/options/connection-options.ts";
+import { probeSettings, registeredBrokers } from "../../operations/status/reachability.ts";
+import { apis } from "../../proto/kafka/apis.ts";
+import { filterToFields } from "../../proto/security/admin-codes.ts";
+import { type CommandConnection, connectionOf } from "../options/connection.ts";
+import type { ConnectionFlags } from "../options/options.ts";
+import { warn } from "../security/acl-changes.ts";
+import { UsageError } from "../usage-error.ts";
+
+export const retryMs = 250;
+const timeoutMs = 3_000;
+
+export interface GuardOptions extends ConnectionFlags {
+  data: string;
+  set?: Record<string, string>;
+}
+
+class OtherCluster extends UsageError {}
+
+export class JoinGuard {
+  readonly #options: GuardOptions;
+  readonly #config: CommandConnection;
+  readonly #hasAuthorizer: boolean;
+
+  constructor(options: GuardOptions) {
+    this.#options = options;
+    this.#config = connectionOf(options);
+    const authorizer = options.set?.["authorizer.class.name"] ?? process.env.KAFKA_AUTHORIZER_CLASS_NAME;
+    this.#hasAuthorizer = Boolean(authorizer?.trim());
+  }
+
+  /** Without `describeAcls`, it checks only the listeners. */
+  async refuseOpenBroker(describeAcls?: () => Promise<unknown>): Promise<void> {
+    const { ssl, sasl } = this.#config;
+    const missing: string[] = [];
+    if ((ssl || sasl) && !this.#options.set?.listeners) missing.push("--set listeners=...");
+    if (!this.#hasAuthorizer && describeAcls && (await enforcesAcls(describeAcls)))
+      missing.push("--set authorizer.class.name=...");
+    if (missing.length === 0) return;
+    throw new UsageError(
+      "the cluster is secured, but this broker would let anyone in; give it the security settings of the " +
+        `other brokers, including ${missing.join(" and ")}`,
+    );
+  }
+
+  /** False if no bootstrap server can be reached. Rejects if the node must not start. */
+  async check(clusterId: string): Promise<boolean> {
+    const servers = parseBootstrap(this.#config.bootstrap);
+    const answers = await Promise.all(servers.map((server) => this.#ask(server, clusterId)));
+    await this.refuseOpenBroker();
+    return answers.includes(true);
+  }
+
+  /** Resolves if the running node must stop. It asks every server, because one may be this node itself. */
+  watch(clusterId: string): Promise<Error> {
+    const isSecured = this.#hasAuthorizer && Boolean(this.#options.set?.listeners);
+    const untilAnswer = async (server: Address): Promise<void> => {
+      do await setTimeout(retryMs, null, { ref: false });
+      while (!(await this.#ask(server, clusterId)));
+    };
+    return new Promise((resolve) => {
+      for (const server of parseBootstrap(this.#config.bootstrap))
+        untilAnswer(server).catch((error: Error) => {
+          // A first node that returns empty, as a new cluster, must not stop the nodes that have the data.
+          if (isSecured || error instanceof OtherCluster) warn(messageOf(error));
+          else resolve(error);
+        });
+    });
+  }
+
+  async #ask(server: Address, clusterId: string): Promise<boolean> {
+    const open = (): Promise<Connection> =>
+      Connection.open(realClientEnv(), server, probeSettings(this.#config, timeoutMs));
+    try {
+      await (await open()).closeCheckingLogin();
+      const connection = await open();
+      await this.#compare(connection, clusterId).finally(() => connection.close());
+      return true;
+    } catch (error) {
+      if (isRetriable(error)) return false;
+      throw error;
+    }
+  }
+
+  async #compare(connection: Connection, clusterId: string): Promise<void> {
+    const theirs = (await registeredBrokers(connection)).clusterId;
+    if (theirs !== "" && theirs !== clusterId) {
+      throw new OtherCluster(
+        `${this.#options.data} belongs to cluster ${clusterId}, but ${addressText(connection.address)} ` +
+          `is in cluster ${theirs}; correct --bootstrap, or join with an empty --data folder`,
+      );
+    }
+    await this.refuseOpenBroker(async () => {
+      const { errorCode, errorMessage } = await connection.request(
+        apis.DescribeAcls,
+        filterToFields({ resourceType: "CLUSTER" }),
+      );
+      if (errorCode !== 0) throw brokerError("describe ACLs", errorCode, errorMessage);
+    });
+  }
+}
+
+async function enforcesAcls(describeAcls: () => Promise<unknown>): Promise<boolean> {
+  try {
+    await describeAcls();
+  } catch (error) {
+    if (hasBrokerCode(error, "SECURITY_DISABLED") || hasClientCode(error, "UNSUPPORTED_BY_BROKER"))
+      return false;
+    if (!hasBrokerCode(error, "CLUSTER_AUTHORIZATION_FAILED")) throw error;
+  }
+  return true;
+}
