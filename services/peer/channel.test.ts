@@ -107,3 +107,14 @@ it("keeps a slow attempt while the name leads to the same address", async () => 
   await answered;
   expect(sockets).toHaveLength(1);
 });
+
+it("does not dial after it was closed before its address had arrived", async () => {
+  const early = await listener(silence);
+  const later = await listener(silence);
+  const caller = dial(host, early.port, never);
+  const failed = expect(call(caller)).rejects.toThrow();
+  caller.close();
+  await failed;
+  await expect(call(dial(host, later.port, 500))).rejects.toThrow("no answer");
+  expect(early.sockets).toHaveLength(0);
+});

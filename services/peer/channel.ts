@@ -82,8 +82,9 @@ export class PeerChannel {
     const isConnected = this.#state === READY;
     this.#stopWaiting();
     this.client.close();
-    // A working connection first delivers what has been written.
-    if (!isConnected) this.#sockets.abort();
+    // A working connection first delivers what has been written. A socket may be about to open in this turn,
+    // and Node would leave it open if its signal were aborted already.
+    if (!isConnected) setImmediate(() => this.#sockets.abort());
   }
 
   get #state(): connectivityState {
@@ -94,6 +95,8 @@ export class PeerChannel {
   #createResolver(listener: experimental.ResolverListener): experimental.Resolver {
     const { signal } = this.#sockets;
     const withSignal: experimental.ResolverListener = (found, ...rest) => {
+      // The resolver delivers an IP address even after it was destroyed, which would revive the channel.
+      if (this.isClosed) return true;
       if (!found.ok) return listener(found, ...rest);
       this.#hasAddress = true;
       const value = found.value.map(({ addresses }) => ({
