@@ -9,6 +9,7 @@ import type { ConnectionConfig } from "../../client/options/connection-options.t
 import { ConnectWorker, sink, source } from "../../connect/index.ts";
 import { avro } from "../../registry/index.ts";
 import { Streams } from "../../streams/index.ts";
+import { until } from "../support/until.ts";
 
 const stepMs = 100;
 const ordersPerStep = 3;
@@ -153,6 +154,8 @@ async function connect({ name, connection, ledger, signal }: Run): Promise<void>
     env: realClientEnv({ logLevel: "error" }),
     onError: failure.reject,
   });
+  // On a busy machine, the start stops waiting for the group before the worker has joined it.
+  await until("the worker has joined its group", () => worker.herder.isReady);
   const configs = {
     [`${name}-source`]: { topic: `${name}.events`, "exactly.once.support": "required" },
     [`${name}-sink`]: {
