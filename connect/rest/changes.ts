@@ -4,6 +4,9 @@ import { ApiError, type ApiRequest, type ApiResponse, flagOf } from "./api-error
 
 export const conflict = "Cannot complete request because of a conflicting operation (e.g. worker rebalance)";
 
+/** A worker answers requests before it has joined its group. Changes wait this long for that. */
+const joinMs = 10_000;
+
 export interface ChangesDeps {
   readonly herder: Herder;
   /** Sends the request to another worker. */
@@ -28,6 +31,8 @@ export class Changes {
   /** Runs `change` after the connector's earlier changes on the leader. Other workers forward it. */
   async run(request: ApiRequest, name: string, change: () => Promise<ApiResponse>): Promise<ApiResponse> {
     const { herder } = this.#deps;
+    if (!herder.isLeader && !herder.isReady)
+      await herder.until(() => herder.isReady || herder.leaderProblem !== null, joinMs);
     if (!herder.isLeader) return await this.#forward(request);
     const queued = Promise.allSettled([this.#queues.get(name)]).then(async () => {
       // A new leader may not have read its predecessor's last change.

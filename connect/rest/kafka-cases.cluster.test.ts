@@ -89,7 +89,7 @@ afterAll(async () => {
 });
 
 function withoutLeader(): ConnectorsApi {
-  const herder = { isLeader: false, leaderUrl: null };
+  const herder = { isLeader: false, isReady: true, leaderUrl: null };
   return new ConnectorsApi({ herder } as unknown as ApiDeps);
 }
 
