@@ -1,5 +1,6 @@
 // test: of concurrent changes of a connector, each takes effect or is refused.
-import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
+import { freeFirstPort } from "../../cli/launch/ports.ts";
 import { TestWorker } from "../../test/connect/test-worker.ts";
 import { Cluster } from "../../testing/index.ts";
 import { source, text } from "../index.ts";
@@ -42,6 +43,17 @@ const create = (at: number, name: string, more = {}) =>
 const statuses = async (...calls: Promise<Response>[]) =>
   (await Promise.all(calls)).map(({ status }) => status);
 const stateOf = (at: number) => workers[at]!.worker.herder.state;
+
+it("accepts a change that arrives before the worker has joined its group", async () => {
+  const url = `http://127.0.0.1:${await freeFirstPort("127.0.0.1", 1)}`;
+  const starting = TestWorker.start(cluster, { slow }, { "group.id": "early", listeners: url });
+  onTestFinished(async () => (await starting).worker.close());
+  await vi.waitFor(async () => expect((await fetch(`${url}/connectors`)).ok).toBe(true), {
+    interval: 1,
+    timeout: 30_000,
+  });
+  expect((await fetch(`${url}/connectors/none`, { method: "DELETE" })).status).toBe(404);
+});
 
 it("creates a name once, and applies both of two patches", async () => {
   expect((await statuses(create(0, "one", { a: "x" }), create(0, "one"), create(1, "one"))).sort()).toEqual([
