@@ -10,6 +10,7 @@ import { addressText, parseBootstrap } from "../../client/options/connection-opt
 import { probeSettings, registeredBrokers } from "../../operations/status/reachability.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { filterToFields } from "../../proto/security/admin-codes.ts";
+import type { Survivor } from "../../services/recovery/recovery-plan.ts";
 import { type CommandConnection, connectionOf } from "../options/connection.ts";
 import type { ConnectionFlags } from "../options/options.ts";
 import { warn } from "../security/acl-changes.ts";
@@ -28,13 +29,14 @@ class OtherCluster extends UsageError {}
 export class JoinGuard {
   readonly #options: GuardOptions;
   readonly #config: CommandConnection;
-  readonly #hasAuthorizer: boolean;
+  /** Empty if the operator has turned it off explicitly. */
+  readonly #authorizer: string | undefined;
 
   constructor(options: GuardOptions) {
     this.#options = options;
     this.#config = connectionOf(options);
     const authorizer = options.set?.["authorizer.class.name"] ?? process.env.KAFKA_AUTHORIZER_CLASS_NAME;
-    this.#hasAuthorizer = Boolean(authorizer?.trim());
+    this.#authorizer = authorizer?.trim();
   }
 
   /** Without `describeAcls`, it checks only the listeners. */
@@ -42,7 +44,7 @@ export class JoinGuard {
     const { ssl, sasl } = this.#config;
     const missing: string[] = [];
     if ((ssl || sasl) && !this.#options.set?.listeners) missing.push("--set listeners=...");
-    if (!this.#hasAuthorizer && describeAcls && (await enforcesAcls(describeAcls)))
+    if (!this.#authorizer && describeAcls && (await enforcesAcls(describeAcls)))
       missing.push("--set authorizer.class.name=...");
     if (missing.length === 0) return;
     throw new UsageError(
@@ -59,15 +61,32 @@ export class JoinGuard {
     return answers.includes(true);
   }
 
-  /** Resolves if the running node must stop. It asks every server, because one may be this node itself. */
-  watch(clusterId: string): Promise<Error> {
-    const isSecured = this.#hasAuthorizer && Boolean(this.#options.set?.listeners);
+  /** Why the node may not start before a server has checked it, judging by its own metadata; or null. */
+  objection({ image, nodeId }: Survivor): string | null {
+    const names = image.brokers.get(nodeId)?.listeners.map(({ name }) => name);
+    if (!this.#options.set?.listeners && names?.includes("PLAINTEXT") === false)
+      return `This broker last listened on ${names.join(", ")}; to start it now, pass --set listeners=...`;
+    if (this.#authorizer !== undefined || image.acls.size === 0) return null;
+    return (
+      "The cluster has ACLs; to start this broker now, pass --set authorizer.class.name=... " +
+      "(with an empty value if the cluster no longer enforces them)"
+    );
+  }
+
+  /**
+   * Resolves if the running node must stop. It asks every server, because one may be this node itself, and
+   * the brokers in `stored`, because the bootstrap servers may be gone for good.
+   */
+  watch(clusterId: string, stored: Survivor | null): Promise<Error> {
+    const isSecured = this.#authorizer && this.#options.set?.listeners;
+    const bootstrap = parseBootstrap(this.#config.bootstrap);
+    const servers = [...bootstrap, ...(stored === null ? [] : otherBrokers(stored, bootstrap))];
     const untilAnswer = async (server: Address): Promise<void> => {
       do await setTimeout(retryMs, null, { ref: false });
       while (!(await this.#ask(server, clusterId)));
     };
     return new Promise((resolve) => {
-      for (const server of parseBootstrap(this.#config.bootstrap))
+      for (const server of new Map(servers.map((one) => [addressText(one), one])).values())
         untilAnswer(server).catch((error: Error) => {
           // A first node that returns empty, as a new cluster, must not stop the nodes that have the data.
           if (isSecured || error instanceof OtherCluster) warn(messageOf(error));
@@ -106,6 +125,18 @@ export class JoinGuard {
       if (errorCode !== 0) throw brokerError("describe ACLs", errorCode, errorMessage);
     });
   }
+}
+
+/** Their addresses on the listener that `bootstrap` uses, because the login may fit no other. */
+function otherBrokers({ image, nodeId }: Survivor, bootstrap: readonly Address[]): Address[] {
+  const brokers = [...image.brokers.values()];
+  const all = brokers.flatMap(({ listeners }) => listeners);
+  const used = all.find(({ port }) => bootstrap.some((server) => server.port === port));
+  const names = new Set((used ? [used] : all).map(({ name }) => name));
+  if (names.size > 1) return [];
+  return brokers
+    .filter(({ id }) => id !== nodeId)
+    .flatMap(({ listeners }) => listeners.filter(({ name }) => names.has(name)));
 }
 
 async function enforcesAcls(describeAcls: () => Promise<unknown>): Promise<boolean> {

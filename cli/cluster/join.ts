@@ -3,6 +3,7 @@ import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";
 import { isRetriable } from "../../client/errors.ts";
 import { Admin } from "../../client/index.ts";
+import type { Survivor } from "../../services/recovery/recovery-plan.ts";
 import { portsOf } from "../launch/ports.ts";
 import { connectionOf } from "../options/connection.ts";
 import { configSetting, wholeNumber, withAdmin, withCluster } from "../options/options.ts";
@@ -17,6 +18,12 @@ interface JoinOptions extends GuardOptions {
   port: number;
   rack?: string;
   controller?: boolean;
+}
+
+interface Admission {
+  readonly settings: Record<string, string>;
+  /** For a node that starts before the cluster has answered. Resolves if it must stop. */
+  readonly refused?: Promise<Error>;
 }
 
 export function addJoinCommand(broker: Command): void {
@@ -45,10 +52,9 @@ async function join(id: number, options: JoinOptions): Promise<void> {
     .map((path) => path.trim());
   const clusterId = joinedClusterId(folders);
   const guard = new JoinGuard(options);
-  const known = await (clusterId === null
-    ? newcomerSettings(id, options, guard)
-    : memberSettings(clusterId, options, guard));
-  const stored = known === null ? await storedSettings(folders) : {};
+  const { settings, refused } = await (clusterId === null
+    ? admitNewcomer(id, options, guard)
+    : admitMember(clusterId, folders, options, guard));
   const ports = portsOf(options.port, 1);
   const { collectForBuffers } = await import("../../base/real/garbage-collection.ts");
   const { runNode } = await import("../../services/start.ts");
@@ -56,10 +62,9 @@ async function join(id: number, options: JoinOptions): Promise<void> {
   await runNode({
     configFile: null,
     isMember: clusterId !== null,
-    ...(clusterId !== null && known === null && { refused: guard.watch(clusterId) }),
+    ...(refused && { refused }),
     settings: {
-      ...known,
-      ...stored,
+      ...settings,
       "process.roles": options.controller ? "broker,controller" : "broker",
       "node.id": String(id),
       listeners: `PLAINTEXT://${host}:${ports.kafka}`,
@@ -74,11 +79,7 @@ async function join(id: number, options: JoinOptions): Promise<void> {
 }
 
 /** Throws ClusterFailure if the id is taken. */
-function newcomerSettings(
-  id: number,
-  options: JoinOptions,
-  guard: JoinGuard,
-): Promise<Record<string, string>> {
+function admitNewcomer(id: number, options: JoinOptions, guard: JoinGuard): Promise<Admission> {
   return withAdmin(options, async (admin) => {
     const { clusterId, brokers } = await admin.describeCluster();
     if (brokers.some((one) => one.id === id)) {
@@ -89,29 +90,35 @@ function newcomerSettings(
     }
     const settings = await settingsFrom(admin, clusterId);
     await guard.refuseOpenBroker(() => admin.describeAcls({ resourceType: "CLUSTER" }));
-    return settings;
+    return { settings };
   });
 }
 
-/** Null if the cluster cannot be reached and may need this node for its majority. Other nodes wait. */
-async function memberSettings(
+/** Without an answer, a controller starts, because the majority may need it. Other nodes wait. */
+async function admitMember(
   clusterId: string,
+  folders: readonly string[],
   options: JoinOptions,
   guard: JoinGuard,
-): Promise<Record<string, string> | null> {
+): Promise<Admission> {
   const isController = options.set?.["process.roles"]?.includes("controller") ?? options.controller;
   const silence = `cluster ${clusterId} does not answer at ${options.bootstrap}`;
   const deadlineMs = performance.now() + (options.wait ?? Number.POSITIVE_INFINITY) * 1_000;
+  let stored: Survivor | null = null;
   for (let attempt = 0; ; attempt++) {
-    const settings = (await guard.check(clusterId)) ? await askForSettings(clusterId, options) : null;
-    if (settings !== null) return settings;
-    if (isController) break;
-    if (performance.now() > deadlineMs) throw new ClusterFailure(silence);
-    if (attempt === 0) progress(`${silence}; waiting for it. If other brokers run, add them to --bootstrap`);
+    const isChecked = await guard.check(clusterId);
+    const settings = isChecked ? await askForSettings(clusterId, options) : null;
+    if (settings !== null) return { settings };
+    if (isController) stored ??= await storedMetadata(folders);
+    const objection = isChecked || stored === null ? null : guard.objection(stored);
+    if (isController && objection === null) break;
+    const remedy = objection ?? "If other brokers run, add them to --bootstrap";
+    if (performance.now() > deadlineMs) throw new ClusterFailure(`${silence}. ${remedy}`);
+    if (attempt === 0) progress(`${silence}; waiting for it. ${remedy}`);
     await setTimeout(retryMs);
   }
   progress(`${silence}; starting from ${options.data}`);
-  return null;
+  return { settings: stored === null ? {} : storedSettings(stored), refused: guard.watch(clusterId, stored) };
 }
 
 /** Null if no controller answers. */
@@ -133,19 +140,21 @@ async function askForSettings(
   }
 }
 
+/** Null for an unusable directory, which the node reports when it starts. */
+async function storedMetadata(folders: readonly string[]): Promise<Survivor | null> {
+  const { openStoppedMetadata } = await import("../../services/log-tools/stopped-node.ts");
+  const stored = await Promise.resolve(folders)
+    .then(openStoppedMetadata)
+    .catch(() => null);
+  await stored?.close();
+  return stored?.survivor ?? null;
+}
+
 /**
  * A node that began alone on all interfaces is recorded as a voter at 127.0.0.1. Its registration has its
  * real address, but a node applies that record only after it has found a leader.
  */
-async function storedSettings(folders: readonly string[]): Promise<Record<string, string>> {
-  const { openStoppedMetadata } = await import("../../services/log-tools/stopped-node.ts");
-  // The node reports an unusable directory when it starts.
-  const stored = await Promise.resolve(folders)
-    .then(openStoppedMetadata)
-    .catch(() => null);
-  if (stored === null) return {};
-  await stored.close();
-  const { voters, image } = stored.survivor;
+function storedSettings({ voters, image }: Survivor): Record<string, string> {
   const hosts = voters.map(({ id, host }) =>
     host === "127.0.0.1" ? (image.brokers.get(id)?.peerHost ?? host) : host,
   );

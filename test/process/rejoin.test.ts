@@ -2,12 +2,14 @@
 import { rmSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
 import { freeFirstPort, portsOf } from "../../cli/launch/ports.ts";
+import { Admin } from "../../client/index.ts";
 import { joinedClusterId } from "../../services/format.ts";
 import { until } from "../support/until.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";
 import { temporaryFolder } from "./running-cluster.ts";
 
 const timeout = 180_000;
+const authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 /** Two voters, both stopped. Node 1 began alone, so it is recorded at 127.0.0.1. */
 async function stoppedPair(settings: (peerPort: number) => string[] = () => []) {
@@ -29,7 +31,7 @@ async function stoppedPair(settings: (peerPort: number) => string[] = () => []) 
   ];
   const first = (...more: string[]) => run(["start", ...[...own, ...more].flatMap((one) => ["--set", one])]);
   const joining = `broker join 2 --controller --bootstrap ${bootstrap} --port ${portsOf(port, 2).kafka}`;
-  const second = () => run([...joining.split(" "), "--data", data(2)]);
+  const second = (...more: string[]) => run([...joining.split(" "), "--data", data(2), ...more]);
   const ready = (id: number, { output }: RunningCommand) =>
     until(
       `node ${id} is ready`,
@@ -60,9 +62,9 @@ it("dials the first node's registered address, and restarts after a recovery", {
 
 it("does not run as an open broker of a cluster that was secured meanwhile", { timeout }, async () => {
   const { first, second, stop, bootstrap } = await stoppedPair();
-  const early = second();
+  const early = second("--bootstrap", `127.0.0.1:${await freeFirstPort("127.0.0.1", 1)}`);
   await says(early, "node started");
-  first("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+  first(authorizer);
   expect(await early.ended).toMatchObject({ code: 2, err: expect.stringContaining("--set authorizer") });
   await stop();
   await says(
@@ -70,6 +72,33 @@ it("does not run as an open broker of a cluster that was secured meanwhile", { t
     "node started",
   );
   expect(await second().ended).toMatchObject({ code: 1, err: expect.stringContaining("requires a login") });
+});
+
+it("does not start alone without the authorizer of a cluster that has ACLs", { timeout }, async () => {
+  const { first, second, ready, stop, bootstrap } = await stoppedPair();
+  const secured = [authorizer, "super.users=User:ANONYMOUS"];
+  const flags = secured.flatMap((one) => ["--set", one]);
+  await Promise.all([ready(1, first(...secured)), ready(2, second(...flags))]);
+  await using admin = new Admin({ bootstrap });
+  await admin.createAcls([
+    {
+      principal: "User:shop",
+      host: "*",
+      operation: "READ",
+      permission: "ALLOW",
+      resourceType: "TOPIC",
+      resourceName: "orders",
+      patternType: "LITERAL",
+    },
+  ]);
+  await stop();
+  await says(second(...flags), "node started");
+  await stop();
+  const open = second();
+  await says(open, "waiting for it. The cluster has ACLs");
+  expect(open.output()).not.toContain("node started");
+  await stop();
+  await Promise.all([ready(1, first()), ready(2, second("--set", "authorizer.class.name="))]);
 });
 
 it("refuses the folder of another cluster", { timeout }, async () => {
