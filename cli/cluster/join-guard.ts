@@ -24,13 +24,16 @@ export interface GuardOptions extends ConnectionFlags {
   set?: Record<string, string>;
 }
 
-class OtherCluster extends UsageError {}
+class OpenBroker extends UsageError {}
+/** A cluster of one node, which may be this cluster's first node after the loss of its disk. */
+class LoneNode extends Error {}
 
 export class JoinGuard {
   readonly #options: GuardOptions;
   readonly #config: CommandConnection;
   /** Empty if the operator has turned it off explicitly. */
   readonly #authorizer: string | undefined;
+  readonly #warnings = new Set<string>();
 
   constructor(options: GuardOptions) {
     this.#options = options;
@@ -47,7 +50,7 @@ export class JoinGuard {
     if (!this.#authorizer && describeAcls && (await enforcesAcls(describeAcls)))
       missing.push("--set authorizer.class.name=...");
     if (missing.length === 0) return;
-    throw new UsageError(
+    throw new OpenBroker(
       "the cluster is secured, but this broker would let anyone in; give it the security settings of the " +
         `other brokers, including ${missing.join(" and ")}`,
     );
@@ -74,25 +77,32 @@ export class JoinGuard {
   }
 
   /**
-   * Resolves if the running node must stop. It asks every server, because one may be this node itself, and
-   * the brokers in `stored`, because the bootstrap servers may be gone for good.
+   * Resolves if the running node must stop. It asks until another broker in `stored` has answered, because a
+   * bootstrap server may be this node itself, or gone for good.
    */
-  watch(clusterId: string, stored: Survivor | null): Promise<Error> {
-    const isSecured = this.#authorizer && this.#options.set?.listeners;
+  watch(clusterId: string, stored: Survivor): Promise<Error> {
     const bootstrap = parseBootstrap(this.#config.bootstrap);
-    const servers = [...bootstrap, ...(stored === null ? [] : otherBrokers(stored, bootstrap))];
+    const others = otherBrokers(stored, bootstrap);
+    let isConfirmed = false;
     const untilAnswer = async (server: Address): Promise<void> => {
       do await setTimeout(retryMs, null, { ref: false });
-      while (!(await this.#ask(server, clusterId)));
+      while (!isConfirmed && !(await this.#ask(server, clusterId)));
+      isConfirmed ||= others.includes(server);
     };
     return new Promise((resolve) => {
-      for (const server of new Map(servers.map((one) => [addressText(one), one])).values())
+      for (const server of new Map([...bootstrap, ...others].map((one) => [addressText(one), one])).values())
         untilAnswer(server).catch((error: Error) => {
-          // A first node that returns empty, as a new cluster, must not stop the nodes that have the data.
-          if (isSecured || error instanceof OtherCluster) warn(messageOf(error));
-          else resolve(error);
+          // A server that demands TLS or a login shows only that the default listener would be wrong.
+          const needsListeners = !(error instanceof UsageError) && !this.#options.set?.listeners;
+          if (error instanceof OpenBroker || needsListeners) resolve(error);
+          else this.#warnOnce(messageOf(error));
         });
     });
+  }
+
+  #warnOnce(text: string): void {
+    if (!this.#warnings.has(text)) warn(text);
+    this.#warnings.add(text);
   }
 
   async #ask(server: Address, clusterId: string): Promise<boolean> {
@@ -104,18 +114,21 @@ export class JoinGuard {
       await this.#compare(connection, clusterId).finally(() => connection.close());
       return true;
     } catch (error) {
-      if (isRetriable(error)) return false;
-      throw error;
+      if (error instanceof LoneNode) this.#warnOnce(error.message);
+      else if (!isRetriable(error)) throw error;
+      return false;
     }
   }
 
   async #compare(connection: Connection, clusterId: string): Promise<void> {
-    const theirs = (await registeredBrokers(connection)).clusterId;
+    const { clusterId: theirs, brokers } = await registeredBrokers(connection);
     if (theirs !== "" && theirs !== clusterId) {
-      throw new OtherCluster(
+      const text =
         `${this.#options.data} belongs to cluster ${clusterId}, but ${addressText(connection.address)} ` +
-          `is in cluster ${theirs}; correct --bootstrap, or join with an empty --data folder`,
-      );
+        `is in cluster ${theirs}. If that node has lost its disk, stop it, and keep this folder. Otherwise ` +
+        "correct --bootstrap, or choose a new --data folder";
+      const nodes = brokers.filter(({ parentId = -1 }) => parentId < 0);
+      throw nodes.length === 1 ? new LoneNode(text) : new UsageError(text);
     }
     await this.refuseOpenBroker(async () => {
       const { errorCode, errorMessage } = await connection.request(

@@ -1,4 +1,5 @@
 // `ottla broker join`: runs a node that takes its cluster id and voters from a running cluster.
+import { existsSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import type { Command } from "commander";
 import { isRetriable } from "../../client/errors.ts";
@@ -111,14 +112,14 @@ async function admitMember(
     if (settings !== null) return { settings };
     if (isController) stored ??= await storedMetadata(folders);
     const objection = isChecked || stored === null ? null : guard.objection(stored);
-    if (isController && objection === null) break;
+    if (stored !== null && objection === null) break;
     const remedy = objection ?? "If other brokers run, add them to --bootstrap";
     if (performance.now() > deadlineMs) throw new ClusterFailure(`${silence}. ${remedy}`);
     if (attempt === 0) progress(`${silence}; waiting for it. ${remedy}`);
     await setTimeout(retryMs);
   }
   progress(`${silence}; starting from ${options.data}`);
-  return { settings: stored === null ? {} : storedSettings(stored), refused: guard.watch(clusterId, stored) };
+  return { settings: storedSettings(stored), refused: guard.watch(clusterId, stored) };
 }
 
 /** Null if no controller answers. */
@@ -140,14 +141,12 @@ async function askForSettings(
   }
 }
 
-/** Null for an unusable directory, which the node reports when it starts. */
-async function storedMetadata(folders: readonly string[]): Promise<Survivor | null> {
+async function storedMetadata(folders: readonly string[]): Promise<Survivor> {
   const { openStoppedMetadata } = await import("../../services/log-tools/stopped-node.ts");
-  const stored = await Promise.resolve(folders)
-    .then(openStoppedMetadata)
-    .catch(() => null);
-  await stored?.close();
-  return stored?.survivor ?? null;
+  // The node formats a folder that was added since its last start.
+  const stored = await openStoppedMetadata(folders.filter((path) => existsSync(`${path}/meta.properties`)));
+  await stored.close();
+  return stored.survivor;
 }
 
 /**

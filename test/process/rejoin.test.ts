@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { freeFirstPort, portsOf } from "../../cli/launch/ports.ts";
 import { Admin } from "../../client/index.ts";
 import { joinedClusterId } from "../../services/format.ts";
+import { Cluster } from "../../testing/index.ts";
 import { until } from "../support/until.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";
 import { temporaryFolder } from "./running-cluster.ts";
@@ -75,7 +76,7 @@ it("does not run as an open broker of a cluster that was secured meanwhile", { t
 });
 
 it("does not start alone without the authorizer of a cluster that has ACLs", { timeout }, async () => {
-  const { first, second, ready, stop, bootstrap } = await stoppedPair();
+  const { first, second, ready, stop, data, bootstrap } = await stoppedPair();
   const secured = [authorizer, "super.users=User:ANONYMOUS"];
   const flags = secured.flatMap((one) => ["--set", one]);
   await Promise.all([ready(1, first(...secured)), ready(2, second(...flags))]);
@@ -94,18 +95,27 @@ it("does not start alone without the authorizer of a cluster that has ACLs", { t
   await stop();
   await says(second(...flags), "node started");
   await stop();
-  const open = second();
+  const open = second("--set", `log.dirs=${data(2)},${data(2)}-new`);
   await says(open, "waiting for it. The cluster has ACLs");
   expect(open.output()).not.toContain("node started");
   await stop();
   await Promise.all([ready(1, first()), ready(2, second("--set", "authorizer.class.name="))]);
 });
 
-it("refuses the folder of another cluster", { timeout }, async () => {
+it("stops a first node that has returned empty, as a new cluster", { timeout }, async () => {
   const { first, second, ready, data } = await stoppedPair();
   rmSync(data(1), { recursive: true });
-  await ready(1, first());
-  const { code, err } = await second().ended;
+  const emptied = first();
+  await ready(1, emptied);
+  await says(second(), "keep this folder");
+  await emptied.ended;
+  expect(emptied.output()).toContain("an older one still has it as a voter");
+});
+
+it("refuses the folder of another cluster", { timeout }, async () => {
+  const { second, data } = await stoppedPair();
+  await using other = await Cluster.start({ brokers: 2 });
+  const { code, err } = await second("--bootstrap", other.bootstrap).ended;
   expect(code).toBe(2);
-  for (const id of [1, 2]) expect(err).toContain(`cluster ${joinedClusterId([data(id)])}`);
+  expect(err).toContain(`cluster ${joinedClusterId([data(2)])}`);
 });
