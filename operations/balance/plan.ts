@@ -334,6 +334,8 @@ export interface PlanPartition {
   readonly partition: number;
   /** Current or planned brokers; the preferred leader first. */
   readonly replicas: readonly number[];
+  /** The in-sync replicas. Default: all. */
+  readonly isr?: readonly number[];
   /** Size of one replica; 0 if unknown. */
   readonly bytes: number;
   /** The partition has no leader from which a new replica could copy. */

@@ -201,11 +201,11 @@ export async function clusterSnapshot(admin: AdminClient): Promise<ClusterSnapsh
   const bytes = await bytesOf(admin);
   const movingByName = new Map(moving.map((one) => [`${one.topic} ${one.partition}`, one]));
   const partitions = topics.flatMap(({ name: topic, partitions: rows }) =>
-    rows.map(({ partition, replicas, leader }) => {
+    rows.map(({ partition, replicas, isr, leader }) => {
       const on = movingByName.get(`${topic} ${partition}`);
       const target = on === undefined ? replicas : on.replicas.filter((id) => !on.removing.includes(id));
       const size = bytes.get(`${topic} ${partition}`) ?? 0;
-      return { topic, partition, replicas: target, bytes: size, isOffline: leader < 0 };
+      return { topic, partition, replicas: target, isr, bytes: size, isOffline: leader < 0 };
     }),
   );
   const up = new Set(brokers.map(({ id }) => id));

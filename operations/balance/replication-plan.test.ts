@@ -72,6 +72,22 @@ it("drops replicas on stopped brokers first, and adds none there", () => {
   expect(planReplication(layout, onlyT, 2).moves.map(({ to }) => to.toSorted())).toEqual(times(2, [1, 2]));
 });
 
+it("keeps as many in-sync replicas as it can", () => {
+  const ids = [1, 2, 3, 4];
+  fc.assert(
+    fc.property(fc.subarray(ids, { minLength: 1 }), fc.integer({ min: 1, max: 3 }), (isr, factor) => {
+      const layout = layoutOf(
+        ids.map((id) => ({ id, rack: `r${id % 2}` })),
+        { t: times(6, ids) },
+      );
+      const partitions = layout.partitions.map((one) => ({ ...one, isr }));
+      const { moves } = planReplication({ ...layout, partitions }, onlyT, factor);
+      const kept = moves.map(({ to }) => to.filter((id) => isr.includes(id)).length);
+      expect(kept).toEqual(Array(6).fill(Math.min(factor, isr.length)));
+    }),
+  );
+});
+
 it("changes what it can, and says why it skips the rest", () => {
   const { moves, skipped } = planReplication(layoutOf(plain(1, 2), { t: [[3], [1], [1, 3]] }, [3]), onlyT, 3);
   expect(moves).toMatchObject([{ partition: 2, bytes: 10 }]);

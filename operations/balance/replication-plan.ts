@@ -1,5 +1,6 @@
 // core: plans a change of the replication factor. Replicas are only added or only dropped, so no existing one
-// is copied. Racks come first, then an even spread within each topic, then the load of the whole cluster.
+// is copied. In-sync replicas come first, then racks, then an even spread within each topic, and then the
+// load of the whole cluster.
 import { type BalancePlan, compare, type PlanBroker, type PlanPartition, planBalance } from "./plan.ts";
 import { type ClusterLayout, standingsOf } from "./planning.ts";
 
@@ -89,13 +90,14 @@ class Placement {
 
   /** Returns the same object if the partition need not or cannot change. */
   resize(partition: PlanPartition, factor: number): PlanPartition {
-    const { topic, isOffline } = partition;
+    const { topic, isOffline, isr = partition.replicas } = partition;
     if (isOffline || partition.replicas.length === factor) return partition;
     let replicas = [...partition.replicas];
     const rackOf = (id: number): string | null => this.#brokers.get(id)!.rack;
     const machineOf = (id: number): number => this.#brokers.get(id)!.parentId ?? id;
     const rank = (id: number): number[] => [
       Number(this.#isDown(id)),
+      Number(!isr.includes(id)),
       replicas.filter((other) => rackOf(other) === rackOf(id)).length,
       ...this.#replicas.of(topic, id),
     ];
