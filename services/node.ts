@@ -209,7 +209,7 @@ export class RunningNode {
       partitions,
     });
     this.problems.add(missingQuorum(env.clock, raft));
-    this.problems.add(voterProblems(config, clusterId, raft));
+    this.problems.add(voterProblems(config, clusterId, raft, () => metadata.image));
     this.problems.add(() => this.brokerServer?.registrationProblems() ?? []);
     this.problems.add(awaitedDirectories(nodeId, () => metadata.image));
     this.problems.add(() => this.brokerServer?.reachability.problems() ?? []);

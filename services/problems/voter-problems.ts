@@ -1,18 +1,26 @@
 // shell: reports what weakens a quorum that still works: a controller that should vote and does not, and a
 // first node whose settings do not show that its cluster has grown.
 import { hostText } from "../../base/text.ts";
+import { type MetadataImage, machineCount } from "../../cluster/metadata/image.ts";
 import type { RaftNode } from "../../cluster/raft/driver/raft-node.ts";
 import type { NodeConfig } from "../config/node-config.ts";
 import type { ProblemSource } from "./node-problem.ts";
 
-export function voterProblems(config: NodeConfig, clusterId: string, raft: RaftNode): ProblemSource {
+export function voterProblems(
+  config: NodeConfig,
+  clusterId: string,
+  raft: RaftNode,
+  image: () => MetadataImage,
+): ProblemSource {
   const { nodeId } = config;
   const wouldFoundCluster = config.voters.every((one) => one.id === nodeId && one.directoryId === null);
   return () => {
     const status = config.isController && raft.leaderId() >= 0 ? raft.status() : null;
     if (status === null) return [];
     const { voters, isVoter } = status;
-    if (!isVoter && (voters.length < 3 || voters.some(({ id }) => id === nodeId))) {
+    // Two voters tolerate no more failures than one.
+    const isWanted = voters.length === 2 || (voters.length === 1 && machineCount(image()) >= 3);
+    if (!isVoter && (isWanted || voters.some(({ id }) => id === nodeId))) {
       const text = "it is a controller, but does not vote. `ottla cluster status` shows how to add it";
       return [{ kind: "not-voting", text, isNote: true }];
     }

@@ -84,6 +84,14 @@ it("reports that it does not vote, if it may not add itself", async () => {
   expect(first.running!.problems.list()).toMatchObject([{ kind: "not-voting" }]);
 });
 
+it("is not asked to share its vote until there are three nodes", async () => {
+  const cluster = await VirtualBrokers.start(3, { "controller.quorum.voters": "1@n1:1" }, [1, 2]);
+  const { problems } = cluster.node(2).running!;
+  expect(problems.list()).toEqual([]);
+  cluster.node(3).start();
+  await cluster.until("it is asked", () => problems.list().some(({ kind }) => kind === "not-voting"));
+});
+
 it("keeps serving when a stray node with a log of its own connects", async () => {
   const cluster = await VirtualBrokers.start(
     2,
