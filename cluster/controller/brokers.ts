@@ -289,10 +289,7 @@ export function decideUnregisterBroker(
   }
   const reply = { throttleTimeMs: 0, errorCode: ErrorCode.NONE, errorMessage: null };
   return {
-    records: [
-      { type: "UnregisterBroker", brokerId, brokerEpoch: broker.epoch },
-      ...regrowthRecords(image, brokerId),
-    ],
+    records: [{ type: "UnregisterBroker", brokerId, brokerEpoch: broker.epoch }, ...regrowthRecords(image)],
     reply,
   };
 }

@@ -45,13 +45,10 @@ export function factorChosenRecord(topicName: string, value: "true" | null = "tr
   return { type: "Config", ...resource, name: factorChosenMark, value };
 }
 
-/** A topic that is on all remaining nodes was lowered for lack of room, so it may grow again. */
-export function regrowthRecords(image: MetadataImage, removedId: number): NewRecord[] {
-  const others = [...image.brokers.keys()].filter((id) => id !== removedId);
-  const machines = new Set(others.map((id) => machineOf(image, id))).size;
+/** For the removal of a broker, whose drain may have lowered these topics for lack of room. */
+export function regrowthRecords(image: MetadataImage): NewRecord[] {
   return [offsetsTopic, transactionsTopic, schemasTopic]
     .filter((name) => image.configs.get(`topic:${name}`)?.has(factorChosenMark))
-    .filter((name) => findTopic(image, name)?.partitions.every(({ replicas }) => replicas.length >= machines))
     .map((name) => factorChosenRecord(name, null));
 }
 

@@ -110,7 +110,7 @@ it("waits for an operator's reassignment, and then spreads over the racks", asyn
   for (const { isr } of of(offsetsTopic)) expect(isr.map(rackOf).sort()).toEqual(["a", "b", "c"]);
 });
 
-it("shrinks when one of two nodes is replaced, and grows again with the next node", async () => {
+it.each(["before", "after"])("shrinks in a drain, and grows if a node joins %s the removal", async (when) => {
   const { cluster, factors, hasGrown, join, reassign, transact } = await oneNode(4);
   const { admin } = cluster;
   const drain = async (...ids: number[]) => planDrain(await cluster.run(clusterSnapshot(admin)), ids);
@@ -128,9 +128,9 @@ it("shrinks when one of two nodes is replaced, and grows again with the next nod
   await cluster.world.runFor(30_000);
   expect([offsetsTopic, transactionsTopic].map(factors)).toEqual([[2], [2]]);
   cluster.node(2).crash({ kind: "process" });
-  await cluster.world.runFor(15_000);
+  await (when === "before" ? join(4) : join());
   await cluster.run(admin.unregisterBroker(2));
   await transact();
-  await join(4);
+  await (when === "after" ? join(4) : join());
   expect([offsetsTopic, transactionsTopic].map(hasGrown)).toEqual([true, true]);
 });
