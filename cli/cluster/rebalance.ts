@@ -14,6 +14,7 @@ import {
   type Progress,
   type Throttled,
   throttle,
+  throttleOf,
   unthrottle,
 } from "../../operations/balance/reassignment.ts";
 import { byteCount, type ConnectionFlags, wholeNumber, withAdmin, withCluster } from "../options/options.ts";
@@ -168,6 +169,7 @@ export async function runPlan(
   const report = reporter(options.json ?? false);
   const beganMs = performance.now();
   if (options.throttle !== undefined) await throttle(admin, held, options.throttle);
+  else await warnOfThrottle(admin, held);
   // The moves continue without this process, at the same rate.
   const interrupted = (): void => {
     const rate = options.throttle === undefined ? "" : " and removes the throttle, which stays until then";
@@ -189,6 +191,17 @@ export async function runPlan(
     process.off("SIGINT", interrupted);
     if (options.throttle !== undefined) await unthrottleOnceThere(admin, held);
   }
+}
+
+/** The operator may have set it on purpose, so it is not removed. */
+async function warnOfThrottle(admin: Admin, { brokers }: Throttled): Promise<void> {
+  // Moving partitions does not require the right to read settings.
+  const found = await Promise.all(brokers.map((id) => throttleOf(admin, id).catch(() => null)));
+  if (found.every((one) => one === null)) return;
+  const remedy = ottlaCommand("cluster rebalance --cancel");
+  progress(
+    `warning: an earlier throttle still limits replication; after the moves, remove it with: ${remedy}`,
+  );
 }
 
 /** Keeps the limits while partitions still move after a failure. */

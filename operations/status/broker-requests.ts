@@ -13,6 +13,7 @@ import type { BrokerReport, LogDirState, ReportedProblem } from "./cluster-repor
 const resourceTypes = { topic: 2, broker: 4 } as const;
 const itemsPerRequest = 500;
 const brokerSettings = [
+  "leader.replication.throttled.rate",
   "process.roles",
   "log.dirs",
   "message.max.bytes",

@@ -37,6 +37,7 @@ export function findingsOf(report: ClusterReport, command: CommandLine): Finding
     ...report.reports.flatMap((broker) => brokerFindings(report, broker, command)),
     ...partitionFindings(report, command),
     ...durabilityNotes(report, command),
+    ...throttleNotes(report, command),
     ...levelNotes(report.reports, command),
     ...report.failedChecks.map(({ what, reason, isUnsupported }) =>
       (isUnsupported ? note : transient)(`${what} could not be checked: ${reason}`),
@@ -268,6 +269,19 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
   }
   const cancel = `To cancel: ${command("cluster rebalance --cancel")}`;
   return [...problems, ...state(moving, "being reassigned", cancel).map(({ text }) => note(text))];
+}
+
+/** An interrupted command leaves its throttle behind. */
+function throttleNotes({ topics, reports }: ClusterReport, command: CommandLine): Finding[] {
+  const ids = reports
+    .filter(({ settings }) => Number.isSafeInteger(Number(settings.get("leader.replication.throttled.rate"))))
+    .map(({ id }) => id);
+  const isMoving = topics.some(({ partitions }) => partitions.some(({ adding }) => adding !== null));
+  if (ids.length === 0 || isMoving) return [];
+  const text =
+    `broker ${ids.join(", ")} throttles replication although no partition is moving, so replicas catch up ` +
+    `slowly. If --throttle has left that limit, remove it with: ${command("cluster rebalance --cancel")}`;
+  return [note(text)];
 }
 
 /** Topics that become unavailable when one broker is stopped, although all their replicas are in sync. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import { freeFirstPort, portsOf } from "../../cli/launch/ports.ts";
 import { Admin, Producer } from "../../client/index.ts";
-import { describedTopics, throttleOf } from "../../operations/balance/reassignment.ts";
+import { describedTopics, throttle, throttleOf } from "../../operations/balance/reassignment.ts";
 import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";
 import { until } from "../support/until.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";
@@ -134,7 +134,12 @@ it("a throttled change of the factor can be interrupted, repeated and undone", {
   expect(await ottlaJson(alter("2 --throttle 100M"))).toMatchObject({ moved: 4 });
   await expect.poll(() => leaders(2), { timeout: 60_000 }).toEqual([1, 1, 2, 2]);
   expect(await throttleOf(admin, 1)).toBeNull();
-  await ottlaJson(alter("1"));
+  await throttle(admin, { brokers: [1], topics: [] }, 1_000_000);
+  expect(await ottla(alter("1"))).toMatchObject({
+    code: 0,
+    err: expect.stringContaining("earlier throttle"),
+  });
+  expect((await ottla(cluster.args("cluster status"))).out).toContain("broker 1 throttles replication");
 
   // A broker that is not a controller waits while the cluster is down.
   await cluster.stop();
