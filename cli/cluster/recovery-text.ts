@@ -12,7 +12,8 @@ export function survivorLines({ nodeId, clusterId, image, voters, changedAtMs }:
   ];
 }
 
-export function lossLines({ nodeId, image }: Survivor, { lostIds, topics }: RecoveryPlan): string[] {
+export function lossLines(survivor: Survivor, { lostIds, topics }: RecoveryPlan): string[] {
+  const { nodeId, image, voters, formerVoter } = survivor;
   const elect = ottlaCommand("cluster elect-leaders --unclean --topic NAME");
   const section = (fate: "behind" | "undecided" | "lost", ...heading: string[]): string[] => {
     const rows = topics.flatMap((topic) =>
@@ -26,11 +27,14 @@ export function lossLines({ nodeId, image }: Survivor, { lostIds, topics }: Reco
     ({ id, parentId }) => ![nodeId, ...lostIds].includes(parentId ?? id),
   );
   const compare =
-    "Other nodes survive too. Recover the one with the highest term, and then the highest offset.";
+    voters.length === 0
+      ? "This node has never met all voters, so its disk may be new. Prefer a node that lists its voters."
+      : "Other nodes survive too. Recover the one with the highest term, and then the highest offset.";
   return [
     "",
     `Node ${nodeId} will become the only voter. Nodes that count as lost: ${listOf(lostIds)}.`,
     ...(hasOthers ? [compare] : []),
+    ...(formerVoter === null ? [] : ["The quorum was already rebuilt on another node; see --rejoin."]),
     `${inSync} of ${total} partitions have a surviving replica that was in sync.`,
     "",
     "What may be lost:",

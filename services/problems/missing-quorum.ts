@@ -41,5 +41,6 @@ const stateTexts = {
   present: "is running",
   silent: "does not answer",
   otherDisk: "has lost its disk",
+  olderCluster: "has the data of an older cluster",
   noController: "lacks the controller role",
 } as const;

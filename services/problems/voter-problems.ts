@@ -1,5 +1,5 @@
-// shell: reports what weakens a quorum that still works: a controller that should vote and does not, and a
-// first node whose settings do not show that its cluster has grown.
+// shell: reports what weakens a quorum that still works: a voter with an older cluster's data, a controller
+// that should vote and does not, and a first node whose settings do not show that its cluster has grown.
 import { hostText } from "../../base/text.ts";
 import { type MetadataImage, machineCount } from "../../cluster/metadata/image.ts";
 import type { RaftNode } from "../../cluster/raft/driver/raft-node.ts";
@@ -17,6 +17,14 @@ export function voterProblems(
   return () => {
     const status = config.isController && raft.leaderId() >= 0 ? raft.status() : null;
     if (status === null) return [];
+    const older = raft.contact()?.voters.find(({ state }) => state === "olderCluster");
+    if (older !== undefined) {
+      const text =
+        `it belongs to a new cluster, but voter ${older.id} has the data of an older one with the same id. ` +
+        "Keep that node's disk. If the other voters have lost theirs, stop all nodes and run " +
+        `\`ottla cluster recover DIRECTORY\` on node ${older.id}`;
+      return [{ kind: "second-cluster", text }];
+    }
     const { voters, isVoter } = status;
     // Two voters tolerate no more failures than one.
     const isWanted = voters.length === 2 || (voters.length === 1 && machineCount(image()) >= 3);

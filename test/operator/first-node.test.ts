@@ -126,6 +126,12 @@ it("takes no entries from two emptied voters that have founded a cluster without
   await cluster.world.runFor(10_000);
   expect(first.running?.raft.status()).toMatchObject({ logEnd, leaderId: -1 });
   expect(first.running!.problems.warnings().join()).toContain("node 2 has lost its disk");
+  const { problems } = cluster.node(2).running!;
+  expect(problems.list()).toMatchObject([{ kind: "second-cluster" }]);
+  first.crash({ kind: "process" });
+  first.loseDisk();
+  first.start();
+  await cluster.until("the problem is gone", () => problems.list().length === 0);
 });
 
 it("counts as an unclean leader of a partition that only its lost disk had", async () => {

@@ -22,7 +22,9 @@ export function checkFounding(state: RaftState, message: RaftMessage): boolean {
         `data away, and start it while the others run. Otherwise stop node ${fromId}`,
     );
   }
+  state.olderVoterIds.delete(fromId);
   if (foundedMs === 0 || state.foundedMs === 0 || foundedMs === state.foundedMs) return true;
+  if (foundedMs < state.foundedMs && state.voterSet.get(fromId) !== null) state.olderVoterIds.add(fromId);
   if (!state.hasMetOtherCluster) {
     const text =
       `node ${fromId} belongs to ${foundedMs < state.foundedMs ? "an older" : "a newer"} cluster with the ` +

@@ -143,6 +143,8 @@ export class RaftState {
 
   /** A node of another cluster with the same id has been reported (founding.ts). */
   hasMetOtherCluster = false;
+  /** The voters whose last message came from an older one. */
+  readonly olderVoterIds = new Set<number>();
   private firstTimestamp: number | null = null;
 
   private effects: RaftEffect[] = [];

@@ -106,7 +106,7 @@ interface VoterContact {
   readonly id: number;
   readonly host: string;
   readonly port: number;
-  readonly state: "present" | "silent" | "otherDisk" | "noController";
+  readonly state: "present" | "silent" | "otherDisk" | "olderCluster" | "noController";
 }
 
 export interface QuorumContact {
@@ -125,6 +125,7 @@ export function contactOf(
   const stateOf = (id: number, recorded: Uuid | null): VoterContact["state"] => {
     if (id === state.nodeId && !state.mayVote) return "noController";
     const found = id === state.nodeId ? state.directoryId : links.directoryOf(id);
+    if (state.olderVoterIds.has(id)) return "olderCluster";
     if (found === null) return "silent";
     return recorded === null || recorded === found ? "present" : "otherDisk";
   };
