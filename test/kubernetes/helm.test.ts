@@ -1,4 +1,4 @@
-// test: follows docs/operate/helm.md on a real Kubernetes, and prints the longest write pause of each step.
+// test: follows docs/operate/helm.md on a real Kubernetes, and prints the longest pauses of each step.
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { initSecurity } from "../../cli/security/init/init.ts";
@@ -133,10 +133,9 @@ describe("a release of 0.4 under load", options, () => {
       const beganMs = performance.now();
       await action();
       await release.settle();
-      const { longestMs, failures } = await load.mark();
-      report(
-        `longest write ${longestMs} ms in ${Math.round((performance.now() - beganMs) / 1_000)} s: ${name}`,
-      );
+      const { longestMs, transactionMs, failures } = await load.mark();
+      const seconds = Math.round((performance.now() - beganMs) / 1_000);
+      report(`longest write ${longestMs} ms, transaction ${transactionMs} ms, in ${seconds} s: ${name}`);
       expect(failures).toEqual([]);
       hasFailed = false;
     });
@@ -186,6 +185,9 @@ describe("a release of 0.4 under load", options, () => {
   step("refuses a bad setting, and rolls back, without touching a pod", async () => {
     const before = await podIds();
     await expect(release.apply(retention("7d"))).rejects.toThrow(/log.retention.hours.*7d/);
+    await release.helm(["rollback", "events"]);
+    // The check cannot read a secret that an injector supplies to the nodes.
+    await upgradeReusing({ ...retention(`\${file:/injected:hours}`), updateStrategy: { partition: 3 } });
     await release.helm(["rollback", "events"]);
     expect(await podIds()).toEqual(before);
   });

@@ -1,5 +1,5 @@
 // test: runs in a pod for at most an hour. It writes ten numbered records a second to each of six partitions,
-// and reads them in a group. Its HTTP port reports on that; see load.ts.
+// reads them in a group, and commits transactions. Its HTTP port reports on that; see load.ts.
 import { lookup } from "node:dns";
 import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,8 +9,10 @@ setTimeout(() => process.exit(), 3_600_000);
 const connection = { bootstrap: "events-ottla:9092" };
 const topic = "load";
 const admin = new Admin(connection);
-await admin.createTopics([{ name: topic, partitions: 6, replicationFactor: 3 }]);
-await admin.waitForTopic(topic);
+for (const name of [topic, "transactions"]) {
+  await admin.createTopics([{ name, partitions: 6, replicationFactor: 3 }]);
+  await admin.waitForTopic(name);
+}
 
 // Like the clients of a busy cluster, this keeps the pods' addresses in the DNS cache, where they go stale.
 const { brokers } = await admin.describeCluster();
@@ -35,19 +37,39 @@ async function write(partition) {
   }
 }
 
+// Transactions also need the connections on which coordinators send markers.
+const committed = Array(3).fill(0);
+let transactionMs = 0;
+async function transact(id) {
+  const own = new Producer({ ...connection, transactionalId: `load-${id}` });
+  const records = acknowledged.map((_, partition) => ({ topic: "transactions", partition, value: "v" }));
+  for (; ; committed[id]++) {
+    const beganMs = performance.now();
+    const attempt = () => own.transaction((one) => Promise.all(records.map((record) => one.send(record))));
+    // A node of 0.4 can dial a replaced pod's old address for longer than a transaction may take.
+    while (!(await attempt().catch(({ message }) => console.log(message)))) await sleep(500);
+    transactionMs = Math.max(transactionMs, Math.round(performance.now() - beganMs));
+    await sleep(200);
+  }
+}
+
 const consumer = new Consumer({ ...connection, groupId: topic, offsetReset: "earliest" });
 await consumer.subscribe([topic]);
 function eachRecord({ partition, value }) {
   // A group may repeat records, but never gets past one that it has skipped.
   if (numberIn(value) === consumed[partition]) consumed[partition]++;
 }
-for (const work of [consumer.run({ eachRecord }), ...acknowledged.keys().map(write)])
+const writers = [...acknowledged.keys().map(write), ...committed.keys().map(transact)];
+for (const work of [consumer.run({ eachRecord }), ...writers])
   work.catch((error) => failures.push(error.message));
 
 async function mark() {
   const wanted = acknowledged.map((count) => count + 5);
   while (failures.length === 0 && wanted.some((count, at) => consumed[at] < count)) await sleep(100);
-  const figures = { longestMs, failures };
+  const before = [...committed];
+  while (before.some((count, id) => committed[id] === count)) await sleep(100);
+  const figures = { longestMs, transactionMs, failures };
+  transactionMs = 0;
   longestMs = 0;
   return figures;
 }

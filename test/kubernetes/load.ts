@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { eventually, type Release } from "./release.ts";
 
 export interface Load {
-  /** Waits until the group has read new records, and returns the slowest write since the last mark. */
-  mark(): Promise<{ longestMs: number; failures: string[] }>;
+  /** Waits for progress, and returns the slowest write and transaction since the last mark. */
+  mark(): Promise<{ longestMs: number; transactionMs: number; failures: string[] }>;
   /** Reads the whole topic. After a missing, repeated or reordered record, others are misplaced. */
   verify(): Promise<{ acknowledged: number; lost: number; misplaced: number }>;
 }
