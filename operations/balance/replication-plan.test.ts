@@ -88,6 +88,15 @@ it("keeps as many in-sync replicas as it can", () => {
   );
 });
 
+it("adds a replica in another rack, rather than one that an unfinished move is removing", () => {
+  const layout = layoutOf(
+    [..."aab"].map((rack, id) => ({ id, rack })),
+    { t: [[0]] },
+  );
+  const partitions = layout.partitions.map((one) => ({ ...one, isr: [1] }));
+  expect(planReplication({ ...layout, partitions }, onlyT, 2).moves[0]!.to.toSorted()).toEqual([0, 2]);
+});
+
 it("changes what it can, and says why it skips the rest", () => {
   const { moves, skipped } = planReplication(layoutOf(plain(1, 2), { t: [[3], [1], [1, 3]] }, [3]), onlyT, 3);
   expect(moves).toMatchObject([{ partition: 2, bytes: 10 }]);

@@ -97,7 +97,7 @@ class Placement {
     const machineOf = (id: number): number => this.#brokers.get(id)!.parentId ?? id;
     const rank = (id: number): number[] => [
       Number(this.#isDown(id)),
-      Number(!isr.includes(id)),
+      Number(replicas.includes(id) && !isr.includes(id)),
       replicas.filter((other) => rackOf(other) === rackOf(id)).length,
       ...this.#replicas.of(topic, id),
     ];
