@@ -42,9 +42,10 @@ export function dropWarning({ moves }: BalancePlan): string | null {
   const topics = new Set(moves.flatMap(({ topic, from, to }) => (to.length < from.length ? [topic] : [])));
   if (topics.size === 0) return null;
   return (
-    `${[...topics].join(", ")} will have fewer replicas, because no other broker can take them. At ` +
-    "min.insync.replicas, groups and transactions wait while any replica is down. They grow again once the " +
-    "drained broker is removed and a node joins; if it stays, run `ottla topic alter NAME --replication 3`"
+    `${[...topics].join(", ")} will have fewer replicas, because no other broker can take them. If only ` +
+    "min.insync.replicas remain, groups and transactions wait while any replica is down. The topics grow " +
+    "again once the drained broker is removed and a node joins. If you keep that broker, run " +
+    "`ottla topic alter NAME --replication 3`"
   );
 }
 
