@@ -2,7 +2,7 @@
 // the user's.
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { appendFileSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
@@ -23,6 +23,12 @@ export async function kafkaLibs(): Promise<string> {
   return folder.trimEnd();
 }
 
+export async function kafkaVersions(): Promise<Record<"kafka" | "java", string>> {
+  const [jar = ""] = globSync("kafka-clients-*.jar", { cwd: await kafkaLibs() });
+  const java = spawnSync("java", ["-version"], { encoding: "utf8" }).stderr;
+  return { kafka: /(\d[\d.]*)\.jar/.exec(jar)?.[1] ?? "?", java: /version "(.*?)"/.exec(java)?.[1] ?? "?" };
+}
+
 /** Our own scripts run through bash, because a package manager may drop their executable bit. */
 function commandFor(scripts: string | null, name: string, args: string[]): [string, string[]] {
   return scripts === null ? ["bash", [join(ownScripts, name), ...args]] : [resolve(scripts, name), args];
@@ -41,7 +47,7 @@ const fixedSettings = { "log.segment.delete.delay.ms": "1000", "log.initial.task
  * temporary folder inside `dataFolder`.
  */
 export function kafkaFrom(scripts: string | null, dataFolder: string): StartBenchCluster {
-  return async ({ brokers, settings, environment, isColdStart, connection: access }) => {
+  return async ({ brokers, settings, settingsOf, environment, isColdStart, connection: access }) => {
     if (scripts === null) await kafkaLibs();
     const data = mkdtempSync(join(dataFolder, "kafka-bench-"));
     const port = await freeAnchorPort(brokers);
@@ -58,9 +64,18 @@ export function kafkaFrom(scripts: string | null, dataFolder: string): StartBenc
     );
     const ids = Array.from({ length: brokers }, (_, index) => index + 1);
     await call("up.sh", [String(brokers), ...given], { PREPARE_ONLY: "1" });
+    const nodes = ids.map((id) => ({
+      id,
+      kafka: `127.0.0.1:${port + id}`,
+      peer: `127.0.0.1:${port - 10 + id}`,
+    }));
+    for (const node of nodes) {
+      for (const [name, value] of Object.entries(settingsOf?.(node, nodes) ?? {}))
+        appendFileSync(join(data, `node${node.id}`, "server.properties"), `${name}=${value}\n`);
+    }
     const spawnedMs = performance.now();
     await Promise.all(ids.map((id) => call("node.sh", ["start", String(id)])));
-    const connection = { ...access, bootstrap: ids.map((id) => `127.0.0.1:${port + id}`).join(",") };
+    const connection = { ...access, bootstrap: nodes.map(({ kafka }) => kafka).join(",") };
     if (!isColdStart) await waitForNodes(connection, brokers);
     return {
       name: "kafka",

@@ -30,10 +30,22 @@ export interface BenchCluster extends AsyncDisposable {
   revive(id: number): Promise<void>;
 }
 
+export interface BenchNode {
+  id: number;
+  /** HOST:PORT of the listener for clients. */
+  kafka: string;
+  /** HOST:PORT of Ottla's peer listener, or of Kafka's controller. */
+  peer: string;
+  /** Only Ottla's voters have one. */
+  directoryId?: string;
+}
+
 export interface BenchClusterOptions {
   brokers: number;
   /** Server settings, with the names of the system that is started. */
   settings?: Readonly<Record<string, string>>;
+  /** Further settings of one node. They take precedence over `settings`. */
+  settingsOf?: (node: BenchNode, all: readonly BenchNode[]) => Readonly<Record<string, string>>;
   /** What clients need besides the address, such as `ssl`. */
   connection?: Omit<ConnectionConfig, "bootstrap"> | undefined;
   /** Additional environment variables of the processes. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { System, Systems } from "../../bench/both-systems.ts";
 import { kafkaFrom } from "../../bench/systems/apache-kafka.ts";
-import type { StartBenchCluster } from "../../bench/systems/bench-cluster.ts";
+import type { BenchNode, StartBenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { type ExistingCluster, existingCluster, runningCluster } from "../../bench/systems/clusters.ts";
 import { ClusterFolder } from "../launch/cluster-folder.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
@@ -40,11 +40,19 @@ export function systemsOf(options: SystemOptions & WarmupOptions): Systems {
 const readyMs = 60_000;
 const built = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 
-function ottlaFrom(options: SystemOptions): StartBenchCluster {
+/** `launcher` is the bin/ottla.mjs of another release, which must accept folders that this one formats. */
+export function ottlaFrom(options: SystemOptions, launcher?: string): StartBenchCluster {
   if (options.built && import.meta.url.endsWith(".ts") && !existsSync(built)) {
     throw new UsageError("--built: there is no build; run npm run build first");
   }
-  return async ({ brokers, settings = {}, environment: further, isColdStart, connection }) => {
+  return async ({
+    brokers,
+    settings = {},
+    settingsOf: own,
+    environment: further,
+    isColdStart,
+    connection,
+  }) => {
     const path = { temporary: "ottla-bench-", within: options.data };
     const firstPort = await freeFirstPort("127.0.0.1", brokers);
     const environment: Record<string, string> = {
@@ -53,11 +61,19 @@ function ottlaFrom(options: SystemOptions): StartBenchCluster {
     };
     let spawnedMs = Number.NaN;
     // DevCluster calls this after it formatted the folders and before it starts the first process.
-    const settingsOf = (): Record<string, string> => {
+    const settingsOf = (node: BenchNode, all: readonly BenchNode[]): Record<string, string> => {
       spawnedMs = performance.now();
-      return {};
+      return own?.(node, all) ?? {};
     };
-    const cluster = await DevCluster.start({ path, brokers, firstPort, settings, settingsOf, environment });
+    const cluster = await DevCluster.start({
+      path,
+      brokers,
+      firstPort,
+      settings,
+      settingsOf,
+      environment,
+      launcherOf: () => launcher,
+    });
     if (!isColdStart) {
       await cluster.ready({ timeoutMs: readyMs }).catch(async (error: unknown) => {
         await cluster.stop();
