@@ -29,7 +29,7 @@ export const connectTimeouts: Readonly<Record<string, string>> = {
 
 /** Tests, benchmarks of local processes, and relays that end with the connection that they serve. */
 const exempt =
-  /\.test\.ts$|^(test|examples|bench\/(ceilings|work))\/|launch\/proxied-cluster|contract\/relay/;
+  /\.test\.ts$|^(test|examples|bench\/(ceilings|everyday|work))\/|launch\/proxied-cluster|contract\/relay/;
 
 export function opensConnections({ path, text }: SourceFile): boolean {
   return !exempt.test(path) && patterns.some((pattern) => pattern.test(text));
