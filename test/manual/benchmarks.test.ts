@@ -16,6 +16,6 @@ it("the benchmarks page and its charts match the stored results", () => {
     expect(read(name), `${name}: ${remedy}`).toBe(text);
 });
 
-it("the benchmarks page has at most 1,400 words, tables included", () => {
-  expect(read(pageName).match(/\S+/g)!.length).toBeLessThanOrEqual(1_400);
+it("the benchmarks page has at most 2,000 words, tables included", () => {
+  expect(read(pageName).match(/\S+/g)!.length).toBeLessThanOrEqual(2_000);
 });

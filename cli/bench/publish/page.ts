@@ -2,8 +2,9 @@
 // table replaces the text between `<!-- NAME -->` and `<!-- end -->`.
 import { figure } from "../../../base/svg.ts";
 import { clientCases } from "../../../bench/clients/clients.ts";
-import { median, ratioOf, type Spread, spread } from "../../../bench/measure/row.ts";
-import { type ChartSeries, chartFile } from "../chart.ts";
+import { ratioOf, type Spread } from "../../../bench/measure/row.ts";
+import { originText, ratioText, runsOf, table, valueText } from "./cells.ts";
+import { everydayBlocks, everydayRatios, partitionsChart } from "./everyday-page.ts";
 import { ratioChart } from "./ratio-chart.ts";
 import type { Results, Variant } from "./results.ts";
 
@@ -57,31 +58,15 @@ const byPartitions = [
   [1_000, "partitions 1000"],
 ] as const;
 
-function runsOf({ figures }: Results, key: string, side: string): number[] {
-  return figures[key]?.[side] ?? [];
-}
-
 function ratioIn(results: Results, { key, sides }: Row): Spread | null {
   return ratioOf(runsOf(results, key, sides[0]), runsOf(results, key, sides[1]));
-}
-
-/** More than three digits would be noise. */
-function valueText(runs: readonly number[], unit: string, summary = median): string {
-  return runs.length === 0 ? "not measured" : `${figure(Number(summary(runs).toPrecision(3)))}${unit}`;
 }
 
 /** Only rates get a ratio, so that a higher ratio is always better. */
 function cellsOf(results: Results, one: Row): string[] {
   const values = one.sides.map((side) => valueText(runsOf(results, one.key, side), one.unit));
   const ratio = one.unit.endsWith("/s") ? ratioIn(results, one) : null;
-  const text = ratio && `**${ratio.median.toFixed(2)}** (${ratio.min.toFixed(2)}–${ratio.max.toFixed(2)})`;
-  return [one.label, ...values, text ?? ""];
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]): string =>
-    `|${head.map((_, at) => (cells[at] ? ` ${cells[at]} |` : " |")).join("")}`;
-  return [line(head), `|${"---|".repeat(head.length)}`, ...rows.map(line)].join("\n");
+  return [one.label, ...values, ratioText(ratio)];
 }
 
 function machineText({ machine, versions, readAheadKiB, date }: Results): string {
@@ -107,7 +92,6 @@ function warmUpText({ warmUps, repeated }: Results): string {
 
 function clientsText(results: Results): string {
   if (results.clients === undefined) return "Not measured.";
-  const { date, machine, versions } = results.clients;
   const sides = ["kafkajs", "@platformatic/kafka", "ottla/kafkajs", "ottla"];
   const cell = (key: string, side: string): string => {
     const runs = runsOf(results, key, side);
@@ -118,13 +102,7 @@ function clientsText(results: Results): string {
     label,
     ...sides.map((side) => cell(`clients ${key}`, side)),
   ]);
-  return [
-    `${table(["", ...sides.map((side) => `\`${side}\``)], rows)}\n`,
-    `Measured on ${date}: ${machine.cores} cores (${machine.cpu.trim()}), Node ${machine.node.slice(1)};`,
-    `${Object.entries(versions)
-      .map((entry) => entry.join(" "))
-      .join(", ")}.`,
-  ].join("\n");
+  return `${table(["", ...sides.map((side) => `\`${side}\``)], rows)}\n\n${originText(results.clients)}`;
 }
 
 function blocksOf(results: Results): Record<string, string> {
@@ -152,6 +130,7 @@ function blocksOf(results: Results): Record<string, string> {
   const library = results.versions.checksum;
   const [own, zlib] = ["ottla", "zlib.crc32"].map(value("checksum 16", " GB/s"));
   return {
+    ...everydayBlocks(results),
     machine: machineText(results),
     "warm-up": warmUpText(results),
     produce: table(
@@ -209,26 +188,12 @@ function chartsOf(results: Results): Record<string, string> {
     title,
     bars: rows.map((one) => ({ label: one.label, ratio: ratioIn(results, one) })),
   }));
-  const series = variants.map(([side, name]): ChartSeries => {
-    const points = byPartitions.map(([x, key]) => {
-      const runs = runsOf(results, key, side);
-      if (runs.length === 0) return { x, y: null };
-      const { median: y, min: low, max: high } = spread(runs);
-      return { x, y, low, high };
-    });
-    const look = { colour: side === "kafka" ? 1 : 0, dash: side === "ottla os" ? 1 : 0 };
-    return { name: name.replaceAll("`", ""), ...look, points, hasDots: true };
-  });
-  // With a thousands separator, the last label would be cut off.
-  const ticks = byPartitions.map(([at]) => ({ at, label: String(at) }));
   return {
-    "bench/ratios.svg": ratioChart("Ottla's throughput divided by Kafka's", groups),
-    "bench/partitions.svg": chartFile({
-      title: "Producing 16 KiB batches to three replicas",
-      x: { label: "partitions (log scale)", scale: "log", ticks },
-      y: { label: "MB/s", scale: "linear" },
-      series,
-    }),
+    "bench/ratios.svg": ratioChart("Ottla's throughput divided by Kafka's", [
+      ...everydayRatios(results),
+      ...groups,
+    ]),
+    "bench/partitions.svg": partitionsChart(results),
   };
 }
 

@@ -1,5 +1,6 @@
 // test: the published run records its figures, survives a failed section, and fills the page.
 import { describe, expect, it } from "vitest";
+import { LoadFailure } from "../../../bench/everyday/load-client.ts";
 import type { BenchCluster } from "../../../bench/systems/bench-cluster.ts";
 import { benchOf } from "../measure.ts";
 import { filesOf } from "./page.ts";
@@ -65,6 +66,15 @@ describe("the published run", () => {
     expect(objectionTo(run.results)).toBe("fetch failed: ottla: broken");
   });
 
+  it("does not repeat a run in which a send failed", async () => {
+    const run = runWithoutBrokers();
+    const sides = [await run.side("ottla", 3, ready)];
+    await run.section("everyday", () =>
+      run.alternate(sides, {}, () => Promise.reject(new LoadFailure("lost"))),
+    );
+    expect(run.results).toMatchObject({ repeated: [], failed: { everyday: "ottla: lost" } });
+  });
+
   it("warms up until the rate stops rising, and records how that ended", async () => {
     const run = runWithoutBrokers();
     const rates = [1, 2, 4, 8, 8, 8, 8, 99];
@@ -85,7 +95,7 @@ describe("the published run", () => {
 describe("the page", () => {
   const names =
     "machine warm-up produce fetch checksum latency partitions failover start clients streams connect";
-  const empty = names
+  const empty = `everyday variations ${names}`
     .split(" ")
     .map((name) => `About ${name}.\n<!-- ${name} -->\n<!-- end -->\n`)
     .join("");
@@ -115,6 +125,29 @@ describe("the page", () => {
     expect(page).toContain("| Sending 100 per call | 20 | | | 60 (**4.00**) |");
     expect(page.match(/(?<=Measured on )[\d-]+/g)).toEqual(["2026-01-02", "2026-03-04"]);
     expect(without({ ...results, figures }, "clients")).toEqual(results);
+  });
+
+  it("shows everyday work, with a column for an earlier release if there is one", () => {
+    const figures = {
+      "everyday-tls commits": { ottla: [600, 900], earlier: [400, 400], kafka: [500, 500] },
+      "everyday-tls commits CPU": { ottla: [1_500], earlier: [2_800], kafka: [3_000] },
+    };
+    const pageWith = (earlier?: string): string => {
+      const everyday = { date: "2026-03-04", machine: results.machine, versions: {}, earlier };
+      return filesOf({ ...results, everyday, figures }, empty)["benchmarks.md"]!;
+    };
+    expect(pageWith()).toContain("| TLS: offset commits | 750 | 500 | **1.50** (1.20–1.80) | 1,500/3,000 |");
+    expect(pageWith("0.9.0")).toContain("| | Ottla | 0.9.0 | Kafka |");
+    expect(pageWith("0.9.0")).toContain("| 750 | 400 | 500 | **1.50** (1.20–1.80) | 1,500/2,800/3,000 |");
+  });
+
+  it("forgets the figures, warm-ups and repeated runs of a group that is measured again", () => {
+    const stored = resultsWith({
+      figures: { ...results.figures, "everyday plain": { ottla: [1] }, "everyday-tls plain": { ottla: [1] } },
+      warmUps: [...results.warmUps, { ...results.warmUps[0]!, section: "everyday-delay" }],
+      repeated: ["everyday, kafka: once", "fetch, ottla: once"],
+    });
+    expect(without(stored, "everyday")).toEqual({ ...results, repeated: ["fetch, ottla: once"] });
   });
 
   it("is refused if a marker is missing", () => {

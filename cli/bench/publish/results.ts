@@ -1,8 +1,24 @@
 // The results of the published run. They are stored as JSON, and the page and the charts are made from them.
 import type { Machine } from "../../../bench/systems/bench-cluster.ts";
 
+/** The sections that can be measured and published without the others. Each group has its own clusters. */
+export const groups = {
+  everyday: [
+    "everyday-delay",
+    "everyday-librdkafka",
+    "everyday",
+    "everyday-tuned",
+    "everyday-tls",
+    "everyday-partitions",
+  ],
+  clients: ["clients"],
+} as const;
+export type EverydaySection = (typeof groups.everyday)[number];
+export type Group = keyof typeof groups;
+
 /** In the order in which they run. */
 export const sections = [
+  ...groups.everyday,
   "checksum",
   "start",
   "clients",
@@ -21,6 +37,7 @@ export type Section = (typeof sections)[number];
 export type Variant = "ottla" | "ottla os" | "kafka" | "kafka flush";
 
 export interface WarmUpResult {
+  section?: Section;
   name: string;
   seconds: number;
   ended: "settled" | "limit";
@@ -28,7 +45,16 @@ export interface WarmUpResult {
   rates: number[];
 }
 
-export interface Results {
+/** When, where and with what a group was measured. */
+export interface Origin {
+  date: string;
+  machine: Machine;
+  versions: Record<string, string>;
+  /** The version of the earlier release, if one took part. */
+  earlier?: string | undefined;
+}
+
+export interface Results extends Partial<Record<Group, Origin>> {
   date: string;
   /** Only some sections have run, or the runs were too short to mean anything. */
   isPartial: boolean;
@@ -36,8 +62,6 @@ export interface Results {
   /** Read-ahead of the data disk; null if unknown. */
   readAheadKiB: number | null;
   versions: Record<"ottla" | "kafka" | "java" | "checksum", string>;
-  /** The section `clients` can be measured by itself, so it has its own date, machine and versions. */
-  clients?: { date: string; machine: Machine; versions: Record<string, string> };
   /** How long each section took, including the start and the warm-up of its clusters. */
   seconds: Partial<Record<Section, number>>;
   /** The error of each section that did not finish. */
@@ -49,10 +73,15 @@ export interface Results {
   figures: Record<string, Record<string, number[]>>;
 }
 
-/** The results without anything that the section has measured. */
-export function without(results: Results, section: Section): Results {
-  const figures = Object.entries(results.figures).filter(([key]) => !key.startsWith(`${section} `));
-  return { ...results, figures: Object.fromEntries(figures) };
+/** The results without anything that the group has measured. */
+export function without(results: Results, group: Group): Results {
+  const isKept = (text = ""): boolean => !groups[group].some((section) => section === text.split(/[ ,]/)[0]);
+  return {
+    ...results,
+    repeated: results.repeated.filter(isKept),
+    warmUps: results.warmUps.filter(({ section }) => isKept(section)),
+    figures: Object.fromEntries(Object.entries(results.figures).filter(([key]) => isKept(key))),
+  };
 }
 
 export function today(): string {

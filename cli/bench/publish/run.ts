@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Systems, startCold } from "../../../bench/both-systems.ts";
 import { type Bench, runSides } from "../../../bench/compare.ts";
+import { LoadFailure } from "../../../bench/everyday/load-client.ts";
 import { cpuSecondsOfAll } from "../../../bench/measure/machine.ts";
 import type { Measurement } from "../../../bench/measure/row.ts";
 import type { BenchCluster } from "../../../bench/systems/bench-cluster.ts";
@@ -22,7 +23,7 @@ export interface WarmUpTimes {
 }
 
 /** Only Kafka reads the heap size. It is that of Kafka's own start script, and 1,000 partitions need it. */
-const environment = { KAFKA_ANCHOR_HEAP: "-Xmx1g" };
+export const environment = { KAFKA_ANCHOR_HEAP: "-Xmx1g" };
 const settings = {
   // Ottla's default. Kafka's three seconds would count against its sink connector and its first result.
   "group.initial.rebalance.delay.ms": "100",
@@ -39,6 +40,7 @@ export class Run {
   readonly isQuick: boolean;
   readonly #bench: Bench;
   readonly #clusters = new Map<string, BenchCluster>();
+  readonly #watched = new Set<BenchCluster>();
   #section: Section = "checksum";
 
   constructor(results: Results, systems: Systems, bench: Bench, isQuick: boolean) {
@@ -95,6 +97,12 @@ export class Run {
     return { name, flush, cluster };
   }
 
+  /** Includes a cluster that the caller has started in the checks for idleness, until it is disposed of. */
+  watch(cluster: BenchCluster): Disposable {
+    this.#watched.add(cluster);
+    return { [Symbol.dispose]: () => void this.#watched.delete(cluster) };
+  }
+
   /** Stops those with this number of brokers. */
   async stopClusters(brokers: number): Promise<void> {
     for (const [key, cluster] of this.#clusters) {
@@ -118,21 +126,21 @@ export class Run {
       this.#bench.warming(`${name} warms up: ${secondsSince(beganMs)} s, mean rate ${rates.at(-1)}`);
     } while (!isSettled && secondsSince(beganMs) < limitSeconds);
     const ended = isSettled ? "settled" : "limit";
-    this.results.warmUps.push({ name, seconds: secondsSince(beganMs), ended, rates });
+    this.results.warmUps.push({ section: this.#section, name, seconds: secondsSince(beganMs), ended, rates });
   }
 
   /**
    * Measures the sides alternately; `units` has the keys of the rows. A run that fails is repeated once, and
    * the page mentions that. The CPU use of the idle clusters is recorded too, to show what they take away.
    */
-  async alternate(
-    sides: readonly Side[],
+  async alternate<One extends { name: string; cluster: BenchCluster }>(
+    sides: readonly One[],
     units: Record<string, string>,
-    measure: (side: Side) => Promise<Record<string, number>>,
+    measure: (side: One) => Promise<Record<string, number>>,
     pairs = this.#bench.pairs,
   ): Promise<void> {
     const heads = Object.fromEntries(Object.entries(units).map(([name, unit]) => [name, { name, unit }]));
-    const once = async (side: Side): Promise<Record<string, Measurement>> => {
+    const once = async (side: One): Promise<Record<string, Measurement>> => {
       await this.#untilIdle();
       const others = this.#pids().filter((pid) => ![...side.cluster.pids().values()].includes(pid));
       const share = cpuMeter(others);
@@ -142,6 +150,8 @@ export class Run {
     };
     const runs = await runSides({ ...this.bench, pairs: this.isQuick ? 1 : pairs }, sides, heads, (side) =>
       once(side).catch((error: unknown) => {
+        // A failed send is a finding, which a second attempt would hide.
+        if (error instanceof LoadFailure) throw error;
         this.results.repeated.push(`${this.#section}, ${side.name}: ${error}`);
         this.#bench.progress(`  repeating a run that failed: ${this.results.repeated.at(-1)}`);
         return once(side);
@@ -162,7 +172,7 @@ export class Run {
   }
 
   #pids(): number[] {
-    return [...this.#clusters.values()].flatMap((cluster) => [...cluster.pids().values()]);
+    return [...this.#clusters.values(), ...this.#watched].flatMap((cluster) => [...cluster.pids().values()]);
   }
 }
 

@@ -1,5 +1,5 @@
-// What each section of the published run measures. The sizes and limits keep the whole run within 50 minutes
-// on two cores.
+// What each section of the published run measures, apart from those in everyday.ts. The sizes and limits
+// keep these sections within 50 minutes on two cores.
 import { setTimeout as sleep } from "node:timers/promises";
 import { version } from "../../../base/version.ts";
 import { startCold } from "../../../bench/both-systems.ts";
@@ -20,7 +20,7 @@ import type { BenchCluster } from "../../../bench/systems/bench-cluster.ts";
 import { withDeleted, withTopic } from "../../../bench/topics.ts";
 import type { WarmUpWith } from "../../../bench/warm-up.ts";
 import { launcher } from "../../launch/broker-process.ts";
-import { type Section, today, type Variant } from "./results.ts";
+import { type EverydaySection, type Section, today, type Variant } from "./results.ts";
 import type { Run, Side, WarmUpTimes } from "./run.ts";
 
 const batchNames: readonly BatchName[] = ["16", "64", "single"];
@@ -202,7 +202,7 @@ async function failover(run: Run): Promise<void> {
   }
 }
 
-export const measurements: Record<Section, (run: Run) => Promise<unknown>> = {
+export const measurements: Record<Exclude<Section, EverydaySection>, (run: Run) => Promise<unknown>> = {
   checksum: (run) => measureChecksum(run.bench),
   start: (run) => measureStart(run.bench, run.systems, { brokers: 3, isBuilt: true, flush: "durable" }),
   clients,
