@@ -1,6 +1,6 @@
 // port: checksums and compression. Synchronous and deterministic.
 //
-// Buffers: input is read only during the call. Output belongs to the caller.
+// Buffers: input is read only during the call. Output belongs to the caller, unless it is borrowed.
 
 export type CompressionName = "none" | "gzip" | "snappy" | "lz4" | "zstd";
 
@@ -9,6 +9,9 @@ export interface Codecs {
   crc32c(bytes: Uint8Array, initial?: number): number;
   /** Uses xerial framing for snappy, LZ4 frames, RFC 1952 for gzip, and standard frames for zstd. */
   compress(name: CompressionName, bytes: Uint8Array): Uint8Array;
-  /** Reads raw snappy too. Throws an Error when the input is damaged or holds more than `maxBytes`. */
-  decompress(name: CompressionName, bytes: Uint8Array, maxBytes: number): Uint8Array;
+  /**
+   * Reads raw snappy too. Throws an Error when the input is damaged or holds more than `maxBytes`. With
+   * `isBorrowed`, which is faster, the result is valid only until the next call.
+   */
+  decompress(name: CompressionName, bytes: Uint8Array, maxBytes: number, isBorrowed?: boolean): Uint8Array;
 }

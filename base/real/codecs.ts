@@ -12,6 +12,7 @@ import {
   xerialBlockBytes,
   xerialHeader,
   zstdFrames,
+  zstdWindowBytes,
 } from "./compressed-frames.ts";
 import { loadLibrary } from "./load-library.ts";
 import {
@@ -20,6 +21,7 @@ import {
   snappyCompressBlock,
   snappyDecompressBlock,
 } from "./portable-compression.ts";
+import { ReusedDecompressor } from "./reused-decompressor.ts";
 
 let zlibLoaded: typeof Zlib | null = null;
 
@@ -54,6 +56,19 @@ function lz4Decompress(native: typeof Lz4 | null, bytes: Uint8Array, maxBytes: n
     throw new Error(`damaged lz4 frame: it has ${content.length} bytes instead of ${expected}`);
   }
   return content;
+}
+
+const reused: Partial<Record<"gzip" | "zstd", ReusedDecompressor>> = {};
+
+/** Null if this input or runtime has no faster way than the usual one. */
+function decompressBorrowed(name: CompressionName, bytes: Uint8Array, maxBytes: number): Uint8Array | null {
+  if (name !== "gzip" && name !== "zstd") return null;
+  const inputs = name === "zstd" ? zstdFrames(bytes) : [bytes];
+  if (inputs.length !== 1) return null;
+  reused[name] ??= new ReusedDecompressor(zlib(), name);
+  const content = reused[name].decompress(inputs[0]!, maxBytes);
+  // A used context may have a larger window than the frame declares, and so accept matches that readers lack.
+  return name === "zstd" && content !== null && content.length > zstdWindowBytes(inputs[0]!) ? null : content;
 }
 
 function zstdDecompress(bytes: Uint8Array, maxBytes: number): Uint8Array {
@@ -126,11 +141,12 @@ export function createCodecs(load: (name: string) => unknown): Codecs {
   return {
     crc32c: (bytes, initial) => checksums()?.crc32c(bytes, initial) ?? crc32cByTable(bytes, initial),
     compress,
-    decompress,
+    decompress: (name, bytes, maxBytes, isBorrowed) =>
+      (isBorrowed ? decompressBorrowed(name, bytes, maxBytes) : null) ?? decompress(name, bytes, maxBytes),
   };
 }
 
-/** Stateless, so everyone can share it. */
+/** No call depends on an earlier one, so everyone can share it. */
 export const realCodecs: Codecs = createCodecs(loadLibrary);
 
 const polynomial = 0x82f63b78;

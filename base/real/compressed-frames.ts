@@ -200,3 +200,9 @@ export function zstdFrames(bytes: Uint8Array): Uint8Array[] {
   }
   return frames;
 }
+
+/** How far back the matches of a frame may reach. */
+export function zstdWindowBytes(frame: Uint8Array): number {
+  const isSingleSegment = (frame[4]! & 0x20) !== 0;
+  return isSingleSegment ? Number.POSITIVE_INFINITY : 2 ** (7 + (frame[5]! >> 3)) * (8 + (frame[5]! & 7));
+}

@@ -150,13 +150,14 @@ export function compressionOf(bytes: Uint8Array, at: number): CompressionName {
 /**
  * The decompressed records of a whole batch: a view of `bytes` when they are not compressed, else a new
  * buffer. Throws BrokerError CORRUPT_MESSAGE when they cannot be decompressed or are larger than the limit.
+ * With `isBorrowed`, the buffer is valid only until the next call.
  */
-export function plainRecords(bytes: Uint8Array, at: number, codecs: Codecs): Uint8Array {
+export function plainRecords(bytes: Uint8Array, at: number, codecs: Codecs, isBorrowed = false): Uint8Array {
   const stored = bytes.subarray(at + batchHeaderBytes, at + batch.byteLength(bytes, at));
   const name = compressionOf(bytes, at);
   if (name === "none") return stored;
   try {
-    return codecs.decompress(name, stored, limits.batchDecompressedBytesMax);
+    return codecs.decompress(name, stored, limits.batchDecompressedBytesMax, isBorrowed);
   } catch (error) {
     throw new BrokerError("CORRUPT_MESSAGE", `the ${name} records of the batch: ${(error as Error).message}`);
   }

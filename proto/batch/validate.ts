@@ -153,7 +153,7 @@ function checkRecords(bytes: Uint8Array, rules: ProducedRules): number {
   const count = batch.recordCount(bytes, 0);
   const baseTimestamp = batch.baseTimestamp(bytes, 0);
   const isCompressed = batch.compression(bytes, 0) !== 0;
-  const plain = isCompressed ? plainRecords(bytes, 0, rules.codecs) : bytes;
+  const plain = isCompressed ? plainRecords(bytes, 0, rules.codecs, true) : bytes;
   const cursor = new RecordCursor(plain, isCompressed ? 0 : batchHeaderBytes, plain.length);
   const checksTimestamps = rules.timestampType === "createTime";
   let largest = -1;
