@@ -128,6 +128,10 @@ export class LeaderRole {
     return Math.min(this.log.storedStart, this.state.followersStart);
   }
 
+  get servesFromFollowers(): boolean {
+    return this.#host.config.servesFromFollowers === true;
+  }
+
   #nowMs(): number {
     return this.#host.context.clock.monotonicMs();
   }
@@ -179,9 +183,8 @@ export class LeaderRole {
 
   /** The high watermark waits for the sync, but with acks=1 or 0 only a consumer waits for that. */
   #requestSync(acks: AppendOptions["acks"]): void {
-    const { hasWatchers, config } = this.#host;
     // The leader does not see the fetches that wait at its followers.
-    const mayBeAwaited = hasWatchers || (config.servesFromFollowers === true && this.#senders.size > 0);
+    const mayBeAwaited = this.#host.hasWatchers || (this.servesFromFollowers && this.#senders.size > 0);
     if (acks === -1 || mayBeAwaited) this.log.requestSync();
     else this.log.requestLazySync();
   }

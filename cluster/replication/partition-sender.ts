@@ -103,6 +103,11 @@ export class PartitionSender implements RecordSender {
     return this.role.isActive && this.#nextOffset < this.role.log.end;
   }
 
+  /** Consumers of a follower wait for its high watermark, and DeleteRecords for its log start. */
+  get areOffsetsAwaited(): boolean {
+    return this.role.servesFromFollowers || this.role.log.startOffset !== this.#sentLogStart;
+  }
+
   /** True if the follower lacks records and is outside the ISR, so no producer is waiting for it. */
   isCatchingUp(nodeId: number): boolean {
     return this.hasRecords && !this.role.state.isr.includes(nodeId);

@@ -9,6 +9,7 @@ import { batchId, namedBatch } from "../../test/support/replication/named-batch.
 import { topicId, VirtualCluster, type VirtualNode } from "../../test/support/replication/virtual-cluster.ts";
 import type { PartitionLog } from "../log/partition-log.ts";
 import type { Partition } from "./partition.ts";
+import { offsetsDelayMs } from "./pull-pacing.ts";
 
 async function startCluster(options: { min?: number; flushPolicy?: "durable" | "os"; nodes?: number } = {}) {
   const cluster = new VirtualCluster({
@@ -113,7 +114,28 @@ describe("writing", () => {
     expect(partition.highWatermark).toBe(0);
     await cluster.world.runFor(30);
     expect(await committed).toBe("NONE");
+    expect(cluster.nodes.map((node) => node.partition(0)!.highWatermark)).toEqual([2, 0, 0]);
+    await cluster.world.runFor(offsetsDelayMs);
     expect(cluster.nodes.map((node) => node.partition(0)!.highWatermark)).toEqual([2, 2, 2]);
+  });
+
+  it("sends the high watermark at once if consumers may read from followers", async () => {
+    const cluster = await startCluster();
+    const { partition } = leaderOf(cluster);
+    partition.setConfig({ ...partition.config, servesFromFollowers: true });
+    partition.append({ batch: clientBatch(-1, -1), acks: -1 });
+    await cluster.world.runFor(30);
+    expect(cluster.nodes.map((node) => node.partition(0)!.highWatermark)).toEqual([2, 2, 2]);
+  });
+
+  it("does not make a new log start wait behind a delayed high watermark", async () => {
+    const cluster = await startCluster();
+    const { partition } = leaderOf(cluster);
+    partition.append({ batch: clientBatch(-1, -1), acks: -1 });
+    await cluster.world.runFor(30);
+    partition.leaderRole!.deleteRecordsBefore(1);
+    await cluster.world.runFor(30);
+    expect(cluster.nodes.map((node) => node.partition(0)!.log.startOffset)).toEqual([1, 1, 1]);
   });
 
   it("answers a duplicate with the first offsets, and commits it with the first", async () => {

@@ -8,10 +8,12 @@ import { MemoryBudget, MemoryHold } from "../../base/memory-budget.ts";
 /** Each end of a stream sends an empty message after this much silence. */
 export const pullHeartbeatMs = 1000;
 /**
- * A new high watermark or log start is sent with the next records of any partition, or on its own after this
- * time. A message without records costs both ends as much as one with a batch.
+ * A new high watermark or log start is sent with the partition's next records, or on its own after this time.
+ * A message without records costs both ends nearly as much as one with a batch.
  */
-export const offsetsDelayMs = 5;
+export const offsetsDelayMs = 200;
+/** Like `offsetsDelayMs`, if a client may be waiting until the follower has them. */
+export const awaitedOffsetsDelayMs = 5;
 /** After this silence a stream is closed: the connection may be dead without being closed. */
 export const pullSilenceMaxMs = 5000;
 /** The assumed rate of a slow network. While a large batch is in transit, nothing else arrives. */

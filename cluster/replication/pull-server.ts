@@ -23,6 +23,7 @@ import type { Partition } from "./partition.ts";
 import { PartitionMap } from "./partition-map.ts";
 import { type MessageBuffer, PartitionSender, partWithoutRecords } from "./partition-sender.ts";
 import {
+  awaitedOffsetsDelayMs,
   type CatchUpThrottle,
   lingerMs,
   offsetsDelayMs,
@@ -67,6 +68,7 @@ export class PullServer {
   /** Senders that have only a new high watermark or log start, which can wait for records. */
   readonly #offsetsOnly = new Set<PartitionSender>();
   #offsetsTimer: Timer | null = null;
+  #areOffsetsAwaited = false;
   #areOffsetsDue = false;
   #replies: PullPart[] = [];
   readonly #flow: PullFlow;
@@ -223,7 +225,7 @@ export class PullServer {
       position,
       wake: (woken, bytes) => {
         this.#flow.addWaiting(bytes);
-        this.#makeReady(woken);
+        if (bytes > 0 || !this.#delayOffsets(woken)) this.#makeReady(woken);
       },
       ended: ({ topicId, partition }) => this.#remove(topicId, partition),
     });
@@ -361,13 +363,20 @@ export class PullServer {
     }
     this.#ready.delete(sender);
     this.#offsetsOnly.add(sender);
-    this.#offsetsTimer ??= this.#host.clock.after(offsetsDelayMs, () => {
+    if (this.#offsetsTimer === null || (!this.#areOffsetsAwaited && sender.areOffsetsAwaited))
+      this.#sendOffsetsLater(sender.areOffsetsAwaited);
+    return true;
+  }
+
+  #sendOffsetsLater(areAwaited: boolean): void {
+    this.#areOffsetsAwaited = areAwaited;
+    this.#offsetsTimer?.cancel();
+    this.#offsetsTimer = this.#host.clock.after(areAwaited ? awaitedOffsetsDelayMs : offsetsDelayMs, () => {
       this.#offsetsTimer = null;
       this.#areOffsetsDue = this.#offsetsOnly.size > 0;
       for (const waiting of this.#offsetsOnly) this.#ready.add(waiting);
       this.#schedule();
     });
-    return true;
   }
 
   /** True if the throttle delays the sender. */
