@@ -8,13 +8,14 @@ import { decodeWithTable, encodeWithTable, type MessageTable } from "./table-cod
 export { decodePullData, decodePullPositions, encodePullData, encodePullPositions };
 
 export interface MessageCodec<T> {
-  encode(message: T): Buffer;
+  /** The message starts after `headroom` bytes, which the caller must fill. */
+  encode(message: T, headroom?: number, allocate?: (length: number) => Buffer): Buffer;
   decode(bytes: Uint8Array): T;
 }
 
 function fromTable<T>(table: MessageTable<T>): MessageCodec<T> {
   return {
-    encode: (message) => encodeWithTable(table, message),
+    encode: (message, headroom, allocate) => encodeWithTable(table, message, headroom, allocate),
     decode: (bytes) => decodeWithTable(table, bytes),
   };
 }

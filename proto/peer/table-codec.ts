@@ -116,10 +116,15 @@ function writeMessage(bytes: Buffer, from: number, table: MessageTable, message:
   return at;
 }
 
-/** Returns a new buffer, into which byte strings are copied. */
-export function encodeWithTable<T>(table: MessageTable<T>, message: T): Buffer {
-  const bytes = Buffer.allocUnsafe(messageSize(table, message as Fields));
-  const end = writeMessage(bytes, 0, table, message as Fields);
+/** Byte strings are copied. The message starts after `headroom` bytes, which the caller must fill. */
+export function encodeWithTable<T>(
+  table: MessageTable<T>,
+  message: T,
+  headroom = 0,
+  allocate: (length: number) => Buffer = Buffer.allocUnsafe,
+): Buffer {
+  const bytes = allocate(headroom + messageSize(table, message as Fields));
+  const end = writeMessage(bytes, headroom, table, message as Fields);
   assert(end === bytes.length, `${table.name}: ${end} bytes written, ${bytes.length} expected`);
   return bytes;
 }

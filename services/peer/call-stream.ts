@@ -28,7 +28,10 @@ export const reopenMs = 2_000;
 const messageBytesTarget = 256 * 1024;
 const noBytes = new Uint8Array(0);
 
-/** Peers reject other methods, so a release that adds one must announce it in its greeting. */
+/**
+ * Peers reject other methods, so a release that adds one must announce it in its greeting. Their requests
+ * have no byte strings, which would be views into a buffer that the stream reuses.
+ */
 const methods = ["addTxnPartitions", "writeTxnMarkers", "leaderEpochs"] as const;
 
 type Method = (typeof methods)[number];
@@ -143,7 +146,8 @@ class CallStream {
   #onResponses(responses: readonly CallResponse[]): void {
     if (this.#state === "opening") this.#state = "ready";
     for (const { id, body, error } of responses) {
-      if (error === null) this.#take(id)?.resolve(body);
+      // The stream reuses the buffer before the caller continues.
+      if (error === null) this.#take(id)?.resolve(Buffer.from(body));
       else this.#fail(id, error);
     }
     if (this.#state === "retired") this.retire();

@@ -10,7 +10,14 @@ import { type CallName, peerCodecs, unaryMethods } from "../../proto/peer/codec.
 import type { PeerAddress, PeerCaller, PeerStream, Peers } from "../../proto/peer/peer-api.ts";
 import { PeerChannel } from "./channel.ts";
 import { methodOf } from "./definitions.ts";
-import { clientStream, followerCodecs, isMisplaced, type StreamCodecs, targetMetadata } from "./stream.ts";
+import {
+  callerCodecs,
+  clientStream,
+  followerCodecs,
+  isMisplaced,
+  type StreamCodecs,
+  targetMetadata,
+} from "./stream.ts";
 import type { PeerTls } from "./tls.ts";
 import { PeerCredentials } from "./tls.ts";
 
@@ -50,13 +57,13 @@ export function grpcPeers(tls: PeerTls | null = null, connectTimeoutMs = 10_000)
 }
 
 function callerOver(connections: GrpcConnections): PeerCaller {
-  const { SessionBeat, SessionAnswer, RaftMessage, CallRequests, CallResponses } = peerCodecs;
+  const { SessionBeat, SessionAnswer, RaftMessage } = peerCodecs;
   return {
     ...unaryMethods((name, request, options) => connections.unary(name, request, options)),
     openSession: () => connections.stream("control", "Session", { out: SessionBeat, in: SessionAnswer }),
     openRaft: () => connections.stream("control", "Raft", { out: RaftMessage, in: RaftMessage }),
     openPull: () => connections.stream("pull", "Pull", followerCodecs),
-    openCalls: () => connections.stream("control", "Exchange", { out: CallRequests, in: CallResponses }),
+    openCalls: () => connections.stream("control", "Exchange", callerCodecs),
     close: () => connections.close(),
   };
 }

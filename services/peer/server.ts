@@ -20,7 +20,7 @@ import { type CallName, callNames, peerCodecs } from "../../proto/peer/codec.ts"
 import type { PeerApi } from "../../proto/peer/peer-api.ts";
 import { peerDefinitions } from "./definitions.ts";
 import { HealthService } from "./health.ts";
-import { leaderCodecs, refuseOtherTarget, serverStream } from "./stream.ts";
+import { calleeCodecs, leaderCodecs, refuseOtherTarget, serverStream } from "./stream.ts";
 import type { PeerTls } from "./tls.ts";
 import { listenWithTls } from "./tls.ts";
 
@@ -79,9 +79,7 @@ export async function startPeerServer(options: PeerServerOptions): Promise<PeerS
     session: streams((call) =>
       api.session(serverStream(call, { out: codecs.SessionAnswer, in: codecs.SessionBeat })),
     ),
-    exchange: streams((call) =>
-      api.calls(serverStream(call, { out: codecs.CallResponses, in: codecs.CallRequests })),
-    ),
+    exchange: streams((call) => api.calls(serverStream(call, calleeCodecs))),
     raft: streams((call) =>
       api.raft(serverStream(call, { out: codecs.RaftMessage, in: codecs.RaftMessage })),
     ),

@@ -11,7 +11,14 @@ import { assert } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { clearTimeout, setImmediate, setTimeout } from "../../base/timers.ts";
 import { type MessageCodec, peerCodecs } from "../../proto/peer/codec.ts";
-import type { PeerStream, PeerStreamEvents, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
+import type {
+  CallRequests,
+  CallResponses,
+  PeerStream,
+  PeerStreamEvents,
+  PullData,
+  PullPositions,
+} from "../../proto/peer/peer-api.ts";
 import { type CallSide, DirectPath, unreadStreamOf } from "./direct-path.ts";
 import { messageBuffers } from "./message-buffers.ts";
 import { MessageSplitter, MessageTooLargeError, prefixBytes } from "./message-splitter.ts";
@@ -21,9 +28,11 @@ type AnyCall = ClientDuplexStream<Uint8Array, Uint8Array> | ServerDuplexStream<U
 export interface StreamCodecs<Out, In> {
   readonly out: MessageCodec<Out>;
   readonly in: MessageCodec<In>;
-  /** For a stream on the direct path, where grpc-js neither frames the messages nor checks their size. */
+  /**
+   * For a stream on the direct path, where grpc-js neither frames the messages nor checks their size. The
+   * byte strings of a received message are then valid only until `onMessage` returns.
+   */
   readonly direct?: {
-    encode(message: Out, headroom: number, allocate: (length: number) => Buffer): Buffer;
     readonly outBytesMax: number;
     readonly inBytesMax: number;
   };
@@ -33,7 +42,6 @@ export const followerCodecs: StreamCodecs<PullPositions, PullData> = {
   out: peerCodecs.PullPositions,
   in: peerCodecs.PullData,
   direct: {
-    encode: peerCodecs.PullPositions.encode,
     outBytesMax: limits.peerMessageBytesMax,
     inBytesMax: limits.peerRecordsBytesMax,
   },
@@ -43,10 +51,21 @@ export const leaderCodecs: StreamCodecs<PullData, PullPositions> = {
   out: peerCodecs.PullData,
   in: peerCodecs.PullPositions,
   direct: {
-    encode: peerCodecs.PullData.encode,
     outBytesMax: limits.peerRecordsBytesMax,
     inBytesMax: limits.peerMessageBytesMax,
   },
+};
+
+export const callerCodecs: StreamCodecs<CallRequests, CallResponses> = {
+  out: peerCodecs.CallRequests,
+  in: peerCodecs.CallResponses,
+  direct: { outBytesMax: limits.peerMessageBytesMax, inBytesMax: limits.peerMessageBytesMax },
+};
+
+export const calleeCodecs: StreamCodecs<CallResponses, CallRequests> = {
+  ...callerCodecs,
+  out: callerCodecs.in,
+  in: callerCodecs.out,
 };
 
 /** The difference between the two ends. */
@@ -134,8 +153,7 @@ class GrpcStream<Out, In> implements PeerStream<Out, In> {
   send(message: Out): void {
     if (this.isOver || this.isClosing) return;
     const { direct, out } = this.codecs;
-    const bytes =
-      direct === undefined ? out.encode(message) : direct.encode(message, prefixBytes, takeBuffer);
+    const bytes = direct === undefined ? out.encode(message) : out.encode(message, prefixBytes, takeBuffer);
     if (direct !== undefined && bytes.length - prefixBytes > direct.outBytesMax) {
       const length = bytes.length - prefixBytes;
       const text = `cannot send a message of ${length} bytes; the limit is ${direct.outBytesMax}`;
