@@ -15,6 +15,11 @@ const flags = [
   "--max-semi-space-size=2",
   // For so little, waking other threads and waiting for them costs more than their help saves.
   "--no-parallel-scavenge",
+  // In a pause of the load, the memory reducer discards the shapes of short-lived objects, and with them the
+  // optimized code of the data path. `--no-memory-reducer` has no effect once the heap exists.
+  "--memory-reducer-gc-count=0",
+  // Code that runs only now and then would have to be compiled again each time.
+  "--no-flush-bytecode",
 ];
 
 /** Call it first in the process of a broker. */
