@@ -8,8 +8,11 @@ import { batch } from "../../../proto/batch/header.ts";
 import type { Segment } from "../segments/segment.ts";
 import { type EntryToWrite, labelOf, logOrigin, type SegmentPoint } from "./journal-format.ts";
 
-/** Writing more than this a second time costs more than the sync that it saves. */
-const journaledBytesMax = 48 * 1024;
+/**
+ * Writing more than this a second time costs more than the sync that it saves. It covers the five batches of
+ * 16 KiB that a Java producer has in flight by default.
+ */
+const journaledBytesMax = 96 * 1024;
 
 /** The end of a log at the moment when a sync began. */
 export interface TailPoint extends SegmentPoint {

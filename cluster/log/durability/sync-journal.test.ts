@@ -92,7 +92,7 @@ describe("the sync journal", () => {
 
   it.each<[string, Partial<LogConfig>, (staged: Awaited<ReturnType<typeof fixture>>) => Promise<void>]>([
     ["logs that may not use it", { usesJournal: false }, ({ write }) => write("b")],
-    ["large appends", {}, ({ write }) => write("b".repeat(60_000))],
+    ["large appends", {}, ({ write }) => write("b".repeat(120_000))],
     ["the first append to a segment", { segmentBytes: 100 }, ({ write }) => write("b")],
     [
       "a slow disk",
@@ -191,7 +191,7 @@ describe("a new log", () => {
 
   it("is not created again once its own files have more than the journal", async () => {
     const { logs, append, world, env, node, open } = await fixture(lazily);
-    append(logs[0], "b".repeat(60_000));
+    append(logs[0], "b".repeat(120_000));
     await world.runFor(50);
     expect(logs[0].durableEnd).toBe(2);
     env.disk.removeTree("/data/flights-0");
