@@ -212,18 +212,28 @@ export class DescriptorPool {
    * ends.
    */
   async withSlot<T>(run: () => Promise<T>): Promise<T> {
-    if (this.#waiting.size === 0 && this.#hasFreeSlot) this.#running++;
-    else await new Promise<void>((start) => this.#waiting.add(start));
+    if (!this.takeSlot()) await new Promise<void>((start) => this.#waiting.add(start));
     try {
       return await run();
     } finally {
-      this.#running--;
-      for (const start of this.#waiting) {
-        if (!this.#hasFreeSlot) break;
-        this.#waiting.delete(start);
-        this.#running++;
-        start();
-      }
+      this.freeSlot();
+    }
+  }
+
+  /** False if the caller would have to wait. Otherwise it must call `freeSlot` later. */
+  takeSlot(): boolean {
+    if (this.#waiting.size > 0 || !this.#hasFreeSlot) return false;
+    this.#running++;
+    return true;
+  }
+
+  freeSlot(): void {
+    this.#running--;
+    for (const start of this.#waiting) {
+      if (!this.#hasFreeSlot) break;
+      this.#waiting.delete(start);
+      this.#running++;
+      start();
     }
   }
 

@@ -107,20 +107,40 @@ export class RealFile implements DiskFile {
     return this.syncWith(fdatasync);
   }
 
-  private syncWith(call: (descriptor: number, done: (error: Error | null) => void) => void): Promise<void> {
+  private syncWith(call: SyncCall): Promise<void> {
     const { pool, file } = this;
+    const isReady = !this.closed && file.descriptor >= 0 && file.flushing === null;
+    if (isReady && pool.takeSlot()) return this.syncInSlot(call);
     return this.withSlot("sync", async () => {
       // If two syncs ran concurrently, only one of them would see a failure.
       while (file.flushing !== null) await file.flushing;
-      await this.withDescriptor((descriptor, done) => {
-        const { writes } = file;
-        call(descriptor, (error) => {
-          file.syncError ??= error;
-          pool.noteSynced(file, writes);
-          done(null);
-        });
-      });
+      await this.flush(call);
       if (file.syncError !== null) throw file.syncError;
+    });
+  }
+
+  /** Every commit comes here, and usually has nothing to wait for but the disk. */
+  private async syncInSlot(call: SyncCall): Promise<void> {
+    this.pendingCalls++;
+    await this.flush(call);
+    this.pool.freeSlot();
+    if (--this.pendingCalls === 0 && this.closed) this.release();
+    if (this.file.syncError !== null) throw diskError(this.file.syncError, this.path, "sync");
+  }
+
+  /** Rejects only if the file cannot be opened. A failed sync is left in `syncError`. */
+  private flush(call: SyncCall): Promise<void> {
+    const { pool, file } = this;
+    return new Promise((resolve) => {
+      const descriptor = pool.descriptorOf(file);
+      const { writes } = file;
+      file.running++;
+      call(descriptor, (error) => {
+        file.running--;
+        file.syncError ??= error;
+        pool.noteSynced(file, writes);
+        resolve();
+      });
     });
   }
 
@@ -179,6 +199,7 @@ function writeFrom(
   else writev(descriptor, left.slice(0, buffersAtOnce) as Uint8Array[], at, next);
 }
 
+type SyncCall = (descriptor: number, done: (error: Error | null) => void) => void;
 type Done<T> = (error: NodeJS.ErrnoException | null, result?: T) => void;
 
 function writeAll(descriptor: number, bytes: Uint8Array, position: number): void {

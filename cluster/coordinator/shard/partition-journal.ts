@@ -132,7 +132,7 @@ export class PartitionJournal implements Journal {
     this.#pending.push(pending);
     // With a single replica the batch may already be committed, and then no high watermark change will
     // follow.
-    this.#scheduleAdvance();
+    if (this.#log.highWatermark >= end) this.#scheduleAdvance();
     return { baseOffset, committed: pending.committed.promise };
   }
 

@@ -220,6 +220,8 @@ export class SlowSyncLog {
   readonly #path: string;
   #timer: Timer | null = null;
   #isLogged = false;
+  #beganMs = 0;
+  #logs = 0;
   /** Null between rounds. */
   #progressedMs: number | null = null;
 
@@ -238,19 +240,29 @@ export class SlowSyncLog {
   }
 
   began(logs: number): void {
-    this.#progressedMs = this.#clock.monotonicMs();
-    this.#timer = this.#clock.after(slowMs, () => {
-      this.#isLogged = true;
-      this.#log.warn(
-        { directory: this.#path, logs, slowMs },
-        "the disk is slow: an fsync has not finished, and writes are waiting for it",
-      );
-    });
+    this.#beganMs = this.#progressedMs = this.#clock.monotonicMs();
+    this.#logs = logs;
+    this.#timer ??= this.#clock.after(slowMs, this.#check);
   }
+
+  /** One timer serves all rounds of a second, of which there can be thousands. */
+  readonly #check = (): void => {
+    this.#timer = null;
+    if (this.#progressedMs === null) return;
+    const leftMs = this.#beganMs + slowMs - this.#clock.monotonicMs();
+    if (leftMs >= 1) {
+      this.#timer = this.#clock.after(leftMs, this.#check);
+      return;
+    }
+    this.#isLogged = true;
+    this.#log.warn(
+      { directory: this.#path, logs: this.#logs, slowMs },
+      "the disk is slow: an fsync has not finished, and writes are waiting for it",
+    );
+  };
 
   ended(ms: number): void {
     this.#progressedMs = null;
-    this.#timer?.cancel();
     if (!this.#isLogged) return;
     this.#isLogged = false;
     this.#log.info({ directory: this.#path, ms: Math.round(ms) }, "the slow fsync has finished");
