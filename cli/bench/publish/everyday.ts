@@ -1,5 +1,5 @@
 // The sections of the published run that measure everyday work. Most of them share one warm cluster per side.
-// The times keep them within about 45 minutes on two cores, with an earlier release as the third side.
+// The times keep them within about 55 minutes on two cores, with an earlier release as the third side.
 import { tmpdir } from "node:os";
 import { version } from "../../../base/version.ts";
 import type { System } from "../../../bench/both-systems.ts";
@@ -101,7 +101,7 @@ export class Everyday implements AsyncDisposable {
     const others = await inSequence(this.#releases, async ([name, system]) => {
       const tls = this.#clusters.use(await createTlsFiles(tmpdir()));
       const side = await this.#adopt(this.#clusters, name, startWithLogin(system, tls));
-      await this.#warmUp(side, "everyday work", works);
+      await this.#warmUp(side, "everyday work", works, 120);
       return side;
     });
     return [kafka, ...others];
@@ -133,13 +133,13 @@ export class Everyday implements AsyncDisposable {
     return { name, cluster };
   }
 
-  /** Kafka's rate rises so slowly that it can look settled too early, so it needs `leastSeconds`. */
-  async #warmUp(side: Side, what: string, wanted: readonly Work[], leastSeconds = 0): Promise<void> {
+  /** A rate rises so slowly that it can look settled too early, hence `leastSeconds`. */
+  async #warmUp(side: Side, what: string, wanted: readonly Work[], leastSeconds: number): Promise<void> {
     if (this.#run.isQuick) return;
     const isKafka = side.name === "kafka";
     const limits = { leastSeconds, limitSeconds: leastSeconds + 75 };
     // Transactions are so few that their code takes the longest to be compiled.
-    const msOf = (work: Work): number => (isKafka ? 3_500 : 800) * (work === "transactions" ? 3 : 1);
+    const msOf = (work: Work): number => (isKafka ? 3_500 : 2_000) * (work === "transactions" ? 3 : 1);
     await this.#run.warmUp(`${side.name}, ${what}`, limits, () =>
       inSequence(
         wanted,
@@ -205,7 +205,7 @@ export class Everyday implements AsyncDisposable {
     const sides = [await this.#kafka];
     for (const [name, system] of this.#releases) {
       const side = await this.#adopt(behind, name, startOttlaBehind(system, proxy));
-      await this.#warmUp(side, "with delay", coreWorks);
+      await this.#warmUp(side, "with delay", coreWorks, 50);
       sides.push(side);
     }
     await this.#compare(sides, coreWorks, async (side, load, times) => {
