@@ -39,7 +39,7 @@ it("folders that a replay will restore are not missing", async () => {
 
 it("damage is found in records that were synced after those in the journal", async () => {
   const { node, write, check } = await journaled();
-  await write(1_000);
+  await write(2_000);
   node.crash({ kind: "process" });
   node.disk.rot("/data/t-0/00000000000000000000.log", 5_000);
   expect((await check()).findings).toMatchObject([{ log: "t-0", state: "damaged" }]);

@@ -2,9 +2,10 @@
 // other.
 
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
+import { virtualEnv } from "../../../base/virtual/world.ts";
 import type { SyncRound } from "./disk-backlog.ts";
-import { SyncRounds } from "./sync-rounds.ts";
+import { SlowSyncLog, SyncRounds } from "./sync-rounds.ts";
 
 const silent = { info() {}, warn() {} } as never;
 const clock = {
@@ -121,4 +122,22 @@ it("syncs the next logs while others wait for a checkpoint", async () => {
   });
   await nextTurn();
   expect(failures).toHaveLength(1);
+});
+
+it("warns a second after a slow round began, and sets no timer for each of the fast ones", async () => {
+  const { world, env } = virtualEnv({ seed: 1 });
+  const after = vi.spyOn(env.clock, "after");
+  const warn = vi.fn();
+  const slowSyncs = new SlowSyncLog({ clock: env.clock, log: { warn } as never, path: "/data" });
+  for (let round = 0; round < 150; round++) {
+    slowSyncs.began(1);
+    await world.runFor(10);
+    slowSyncs.ended(10);
+  }
+  expect(after).toHaveBeenCalledTimes(2);
+  slowSyncs.began(7);
+  await world.runFor(990);
+  expect(warn).not.toHaveBeenCalled();
+  await world.runFor(20);
+  expect(warn.mock.calls).toMatchObject([[{ logs: 7 }, expect.stringContaining("the disk is slow")]]);
 });
