@@ -285,6 +285,12 @@ export class LeaderState {
     return status.epoch === member.brokerEpoch && status.eligible && nowMs < member.untilMs;
   }
 
+  /** True if the next leader could be an unclean one, or be unable to raise its high watermark. */
+  get isAtRisk(): boolean {
+    const { isr, replicas } = this.#committed;
+    return isr.length < replicas.length || isr.length <= this.minInsyncReplicas;
+  }
+
   #isEligible(follower: RemoteReplica): boolean {
     return this.#brokerStatus(follower.nodeId).eligible && this.#isCurrent(follower);
   }

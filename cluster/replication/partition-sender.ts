@@ -103,9 +103,13 @@ export class PartitionSender implements RecordSender {
     return this.role.isActive && this.#nextOffset < this.role.log.end;
   }
 
-  /** Consumers of a follower wait for its high watermark, and DeleteRecords for its log start. */
+  /**
+   * Consumers of a follower wait for its high watermark, and DeleteRecords for its log start. In a partition
+   * at risk, the high watermark also decides what the follower serves or sets aside after an election.
+   */
   get areOffsetsAwaited(): boolean {
-    return this.role.servesFromFollowers || this.role.log.startOffset !== this.#sentLogStart;
+    const { servesFromFollowers, state, log } = this.role;
+    return servesFromFollowers || state.isAtRisk || log.startOffset !== this.#sentLogStart;
   }
 
   /** True if the follower lacks records and is outside the ISR, so no producer is waiting for it. */

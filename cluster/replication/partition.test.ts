@@ -128,6 +128,13 @@ describe("writing", () => {
     expect(cluster.nodes.map((node) => node.partition(0)!.highWatermark)).toEqual([2, 2, 2]);
   });
 
+  it("sends the high watermark at once if the next leader would be below min.insync.replicas", async () => {
+    const cluster = await startCluster({ min: 3 });
+    leaderOf(cluster).partition.append({ batch: clientBatch(-1, -1), acks: -1 });
+    await cluster.world.runFor(30);
+    expect(cluster.nodes.map((node) => node.partition(0)!.highWatermark)).toEqual([2, 2, 2]);
+  });
+
   it("does not make a new log start wait behind a delayed high watermark", async () => {
     const cluster = await startCluster();
     const { partition } = leaderOf(cluster);

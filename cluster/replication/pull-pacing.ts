@@ -12,7 +12,7 @@ export const pullHeartbeatMs = 1000;
  * A message without records costs both ends nearly as much as one with a batch.
  */
 export const offsetsDelayMs = 200;
-/** Like `offsetsDelayMs`, if a client may be waiting until the follower has them. */
+/** Like `offsetsDelayMs`, if the follower needs them soon. */
 export const awaitedOffsetsDelayMs = 5;
 /** After this silence a stream is closed: the connection may be dead without being closed. */
 export const pullSilenceMaxMs = 5000;
