@@ -66,9 +66,11 @@ function decompressBorrowed(name: CompressionName, bytes: Uint8Array, maxBytes: 
   const inputs = name === "zstd" ? zstdFrames(bytes) : [bytes];
   if (inputs.length !== 1) return null;
   reused[name] ??= new ReusedDecompressor(zlib(), name);
+  const { isUsed } = reused[name];
   const content = reused[name].decompress(inputs[0]!, maxBytes);
   // A used context may have a larger window than the frame declares, and so accept matches that readers lack.
-  return name === "zstd" && content !== null && content.length > zstdWindowBytes(inputs[0]!) ? null : content;
+  const isDoubtful = isUsed && name === "zstd" && (content?.length ?? 0) > zstdWindowBytes(inputs[0]!);
+  return isDoubtful ? null : content;
 }
 
 function zstdDecompress(bytes: Uint8Array, maxBytes: number): Uint8Array {

@@ -35,6 +35,11 @@ export class ReusedDecompressor {
     this.#isGzip = name === "gzip";
   }
 
+  /** False if the next call gets a new context, as it does after a large or damaged input. */
+  get isUsed(): boolean {
+    return this.#stream !== null;
+  }
+
   /**
    * The result is valid until the next call; null if this runtime is not supported. For zstd, `bytes` must be
    * exactly one whole frame, because only the end of a frame prepares the context for the next.
