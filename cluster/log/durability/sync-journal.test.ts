@@ -83,11 +83,20 @@ describe("the sync journal", () => {
     expect(node.disk.lastingBytes(journal)).toBeNull();
   });
 
-  it("is not begun for a single log", async () => {
-    const { logs, syncs, append, world } = await fixture();
-    append(logs[0], "b");
-    await world.runFor(50);
-    expect(syncs).toEqual([segment]);
+  it.each([
+    ["takes frequent small appends", 1, 50, [segment, journal, journal]],
+    ["leaves rare appends", 1, 300, [segment, segment, segment]],
+    ["leaves larger appends", 16_000, 50, [segment, segment, segment]],
+  ])("%s of a single log", async (_, bytes, gapMs, expected) => {
+    const { logs, syncs, append, world, cutPower, open } = await fixture();
+    const values = ["b", "c", "d"].map((letter) => letter.repeat(bytes));
+    for (const value of values) {
+      append(logs[0], value);
+      await world.runFor(gapMs);
+    }
+    expect(syncs).toEqual(expected);
+    cutPower();
+    expect((await open()).values()).toBe(`a${values.join("")}`);
   });
 
   it.each<[string, Partial<LogConfig>, (staged: Awaited<ReturnType<typeof fixture>>) => Promise<void>]>([

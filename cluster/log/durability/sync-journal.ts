@@ -39,6 +39,8 @@ const rotationMs = 10_000;
 /** A block is built and written in one turn of the event loop. */
 const blockBytesMax = 2 * MiB;
 const retryMs = 200;
+/** A single log begins a generation only with appends that are this small and this close together. */
+const loneAppends = { bytesMax: 8 * 1024, gapMsMax: 100 };
 
 export interface JournaledLog extends Syncable {
   readonly tail: LogTail;
@@ -99,6 +101,7 @@ export class SyncJournal {
   #salt: Uint8Array | null = null;
   #buffer = Buffer.alloc(0);
   #blocks = 0;
+  #loneAppendMs = Number.NEGATIVE_INFINITY;
   #writing: Promise<void> | null = null;
   #retiring: Promise<void> | null = null;
   #isScheduled = false;
@@ -256,12 +259,22 @@ export class SyncJournal {
         bytes += entryBytes(entry);
       }
     }
-    // A single log syncs as fast on its own, so it is no reason to begin a generation.
-    const isUseful = tails.size > (this.#current.position === 0 ? 1 : 0);
-    if (isUseful && this.#accepts(bytes)) return tails;
+    if (this.#paysOff(tails.size, bytes) && this.#accepts(bytes)) return tails;
     for (const log of [...tails.keys(), ...this.#waiting]) this.#options.rounds.request(log);
     this.#waiting.clear();
     return new Map();
+  }
+
+  /**
+   * A single log saves no sync here, but overwriting a file syncs faster than growing one. That outweighs the
+   * cost of retiring a generation only if the log is busy.
+   */
+  #paysOff(logs: number, bytes: number): boolean {
+    if (logs !== 1 || this.#current.position > 0) return logs > 0;
+    if (bytes > loneAppends.bytesMax) return false;
+    const previousMs = this.#loneAppendMs;
+    this.#loneAppendMs = this.#options.env.clock.monotonicMs();
+    return this.#loneAppendMs - previousMs <= loneAppends.gapMsMax;
   }
 
   /** The journal writes everything twice, so it avoids a disk that is slow or nearly full. */
