@@ -57,6 +57,14 @@ function setup(
 }
 
 describe("the high watermark", () => {
+  it.each([
+    { isr: [1, 2, 3], min: 2, isAtRisk: false },
+    { isr: [1, 2, 3], min: 3, isAtRisk: true },
+    { isr: [1, 2], min: 1, isAtRisk: true },
+  ])("is at risk with the ISR $isr and a minimum of $min: $isAtRisk", ({ isAtRisk, ...options }) => {
+    expect(setup(options).state.isAtRisk).toBe(isAtRisk);
+  });
+
   it("waits until every member, the leader included, has the records on disk", () => {
     const { state, report } = setup();
     state.appended(110, 1);

@@ -13,6 +13,7 @@ import type {
   LeaderEpochsRequest,
   LeaderEpochsResponse,
   PeerCaller,
+  PeerStream,
 } from "../../proto/peer/peer-api.ts";
 import { StreamPair } from "../../test/support/replication/stream-pair.ts";
 import { silentLog as log } from "../../test/support/silent-log.ts";
@@ -31,6 +32,25 @@ function requestOf(key: number, bytes = 1): LeaderEpochsRequest {
 
 /** Timers are late by up to this time. */
 const timerLateMs = 1;
+
+/** Like a real stream, it overwrites the bytes of a message as soon as the message has been handled. */
+function reusingBuffers<Out, In>(
+  stream: PeerStream<Out, In>,
+  callsOf: (message: In) => readonly { body: Uint8Array }[],
+): PeerStream<Out, In> {
+  return {
+    send: (message) => stream.send(message),
+    close: () => stream.close(),
+    start: (events) =>
+      stream.start({
+        ...events,
+        onMessage: (message) => {
+          events.onMessage(message);
+          for (const { body } of callsOf(message)) body.fill(0xff);
+        },
+      }),
+  };
+}
 
 function setup() {
   const { world, env } = virtualEnv({ seed: 1 });
@@ -59,8 +79,11 @@ function setup() {
       );
       streams.push(pair);
       if (peer.isOlder) pair.cut();
-      else serveCalls(pair.right, api, { clock, log, host: { bootId: "", halt, during: halt } });
-      return pair.left;
+      else {
+        const callee = reusingBuffers(pair.right, ({ requests }) => requests);
+        serveCalls(callee, api, { clock, log, host: { bootId: "", halt, during: halt } });
+      }
+      return reusingBuffers(pair.left, ({ responses }) => responses);
     },
     close: () => {
       for (const pair of streams) pair.cut();
