@@ -26,7 +26,7 @@ public class EverydayLoad {
   EverydayLoad(Job job) {
     this.job = job;
     producer = new KafkaProducer<>(job.producer, new StringSerializer(), new ByteArraySerializer());
-    writeToEachPartition();
+    if (!job.kind.equals("commits")) writeToEachPartition();
     switch (job.kind) {
       case "produce" -> spawn(() -> produce(this::countAcknowledged));
       case "readers" -> {

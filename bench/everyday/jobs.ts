@@ -49,8 +49,8 @@ export function jobOf(library: Library, load: Load, bootstrap: string, topic: st
     partitions,
     producer: {
       ...connection,
-      // A small buffer drains quickly after a turn, but it must hold two batches for each partition.
-      ...(library === "java" && { "buffer.memory": String(Math.max(4_000_000, partitions * 2 * 16_384)) }),
+      // A small buffer drains quickly after a turn.
+      ...(library === "java" && { "buffer.memory": "4000000" }),
       ...(isCompressed && { "compression.type": work }),
       ...(work === "transactions" && { "transactional.id": topic }),
       ...load.producer,

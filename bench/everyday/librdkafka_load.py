@@ -13,8 +13,8 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Produ
 
 KEYS = 10_000
 PER_CALL = 1_000
-# About 4 MB, like the buffer of the Java producer.
-QUEUED_MOST = 20_000
+# The library's default queue has room for one more call. A shorter queue would handicap Kafka.
+QUEUED_MOST = 100_000 - PER_CALL
 
 events = Path(sys.argv[1]).read_bytes().splitlines()
 records = [{"key": b"k%d" % n, "value": events[n % len(events)]} for n in range(KEYS)]

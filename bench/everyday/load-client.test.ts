@@ -24,7 +24,8 @@ it("changes only the settings that the work needs", () => {
     "buffer.memory": "4000000",
     "compression.type": "zstd",
   });
-  const wide = jobOf("java", { work: "transactions", partitions: 1_000 }, "plain:1", "orders");
+  const producer = { "buffer.memory": "32768000" };
+  const wide = jobOf("java", { work: "transactions", partitions: 1_000, producer }, "plain:1", "orders");
   expect(wide.producer).toMatchObject({ "buffer.memory": "32768000", "transactional.id": "orders" });
 });
 

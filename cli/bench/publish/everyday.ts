@@ -1,5 +1,5 @@
 // The sections of the published run that measure everyday work. Most of them share one warm cluster per side.
-// The times keep them within about 55 minutes on two cores, with an earlier release as the third side.
+// The times keep them within about 65 minutes on two cores, with an earlier release as the third side.
 import { tmpdir } from "node:os";
 import { version } from "../../../base/version.ts";
 import type { System } from "../../../bench/both-systems.ts";
@@ -104,7 +104,10 @@ export class Everyday implements AsyncDisposable {
       await this.#warmUp(side, "everyday work", works, 120);
       return side;
     });
-    return [kafka, ...others];
+    const sides = [kafka, ...others];
+    // Their code is compiled only after thousands of operations, which the mixed load does not reach.
+    for (const side of sides) await this.#warmUp(side, "small writes", ["transactions", "commits"], 120);
+    return sides;
   }
 
   /** Kafka is warmed up first, because it keeps its compiled code while it waits. */
@@ -188,10 +191,12 @@ export class Everyday implements AsyncDisposable {
   async #partitions(): Promise<void> {
     const sides = (await this.#sharedSides()).filter(({ name }) => name !== "earlier");
     for (const partitions of partitionCounts) {
-      // The brokers are still busy with many new partitions for a moment.
-      const times = { ...short, warmupMs: short.warmupMs + 3 * partitions };
+      // The brokers are still busy with many new partitions for a while.
+      const times = { ...short, warmupMs: 4_000 + 24 * partitions };
+      // A producer that runs out of buffer sends nearly empty batches, and would be the bottleneck.
+      const producer = { "buffer.memory": String((partitions > 100 ? 128 : 32) * 1024 * 1024) };
       await this.#row(sides, String(partitions), (side) =>
-        this.#java(side, { work: "plain", partitions }, times),
+        this.#java(side, { work: "plain", partitions, producer }, times),
       );
     }
   }
