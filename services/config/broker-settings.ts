@@ -189,7 +189,7 @@ export const brokerSettings = [
     "ottla.sync.journal.enable",
     boolean,
     "true",
-    "Whether small writes to several partitions share one fsync, through a journal of up to 128 MiB in " +
+    "Whether small writes share one fsync, through a journal of up to 128 MiB in " +
       "each log directory. Those records are written twice, so turn it off if the disk's bandwidth is " +
       "the limit.",
   ),

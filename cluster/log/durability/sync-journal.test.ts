@@ -12,6 +12,7 @@ import { LogDirectory } from "../directories/log-directory.ts";
 import type { PartitionLog } from "../partition-log.ts";
 import { LogDamagedError } from "../recovery.ts";
 import type { LogConfig } from "../replica-log.ts";
+import { readWholeFile } from "./atomic-file.ts";
 import { readJournal } from "./journal-replay.ts";
 
 const segment = "/data/flights-0/00000000000000000000.log";
@@ -97,6 +98,42 @@ describe("the sync journal", () => {
     expect(syncs).toEqual(expected);
     cutPower();
     expect((await open()).values()).toBe(`a${values.join("")}`);
+  });
+
+  it("does not take a log's larger appends just because another log has begun it", async () => {
+    const { logs, syncs, append, world } = await fixture();
+    for (const value of ["b", "c", "d".repeat(16_000)]) {
+      append(logs[value.length > 1 ? 0 : 1], value);
+      await world.runFor(50);
+    }
+    expect(syncs.slice(1)).toEqual([journal, segment]);
+  });
+
+  it.each([1_000, 630_000])("erases old copies of records, with writes every %i ms", async (gapMs) => {
+    const { env, write, world, cutPower, open } = await fixture();
+    const hasCopy = (): boolean => Buffer.from(readWholeFile(env.disk, journal)!).includes("private");
+    const first = "private".repeat(5_000);
+    await write(first);
+    expect(hasCopy()).toBe(true);
+    const count = 630_000 / gapMs;
+    for (let left = count; left > 0; left--) {
+      await world.runFor(gapMs);
+      await write("b");
+    }
+    expect(hasCopy()).toBe(false);
+    cutPower();
+    expect((await open()).values()).toBe(`a${first}${"b".repeat(count)}`);
+  });
+
+  it("does not erase a file that is in use", async () => {
+    const { write, world, cutPower, open } = await fixture();
+    await write("b");
+    await world.runFor(605_000);
+    await write("c");
+    await world.runFor(8_000);
+    await write("d");
+    cutPower();
+    expect((await open()).values()).toBe("abcd");
   });
 
   it.each<[string, Partial<LogConfig>, (staged: Awaited<ReturnType<typeof fixture>>) => Promise<void>]>([

@@ -39,7 +39,9 @@ const rotationMs = 10_000;
 /** A block is built and written in one turn of the event loop. */
 const blockBytesMax = 2 * MiB;
 const retryMs = 200;
-/** A single log begins a generation only with appends that are this small and this close together. */
+/** The files are emptied this often, because they may have copies of records that were deleted since. */
+const eraseEveryMs = 600_000;
+/** A single log's appends must be this small, and this close together to begin a generation. */
 const loneAppends = { bytesMax: 8 * 1024, gapMsMax: 100 };
 
 export interface JournaledLog extends Syncable {
@@ -71,12 +73,21 @@ class Generation {
   /** The labels of the logs that a replay would create from the entries here. */
   readonly newLogs = new Set<Uint8Array>();
   hasDeletedLogs = false;
+  /** A block has had several entries. */
+  isShared = false;
   /** The disk was full. */
   refusesRecords = false;
 
   constructor(number: number) {
     this.number = number;
   }
+}
+
+interface Slot {
+  readonly file: DiskFile;
+  size: number;
+  isNamed: boolean;
+  isErasureDue: boolean;
 }
 
 /** An entry without batches. */
@@ -88,7 +99,7 @@ interface Mark {
 export class SyncJournal {
   readonly #options: JournalOptions;
   readonly #slowSyncs: SlowSyncLog;
-  readonly #files: ({ file: DiskFile; size: number; isNamed: boolean } | undefined)[] = [];
+  readonly #files: (Slot | undefined)[] = [];
   readonly #bytes: Counter;
   readonly #waiting = new Set<JournaledLog>();
   #marks: Mark[] = [];
@@ -106,6 +117,7 @@ export class SyncJournal {
   #retiring: Promise<void> | null = null;
   #isScheduled = false;
   #timer: Timer | null = null;
+  #eraseTimer: Timer | null = null;
   #state: "open" | "stopping" | "ended" = "open";
 
   constructor(options: JournalOptions) {
@@ -270,8 +282,10 @@ export class SyncJournal {
    * cost of retiring a generation only if the log is busy.
    */
   #paysOff(logs: number, bytes: number): boolean {
-    if (logs !== 1 || this.#current.position > 0) return logs > 0;
+    const { isShared, position } = this.#current;
+    if (logs !== 1 || isShared) return logs > 0;
     if (bytes > loneAppends.bytesMax) return false;
+    if (position > 0) return true;
     const previousMs = this.#loneAppendMs;
     this.#loneAppendMs = this.#options.env.clock.monotonicMs();
     return this.#loneAppendMs - previousMs <= loneAppends.gapMsMax;
@@ -294,6 +308,7 @@ export class SyncJournal {
     const { position } = generation;
     const block = this.#build(entries);
     this.#blocks++;
+    generation.isShared ||= entries.length > 1;
     for (const log of logs) {
       generation.names.add(log.tail.name);
       generation.unsynced.set(log, this.#blocks);
@@ -350,13 +365,14 @@ export class SyncJournal {
     return block;
   }
 
-  #slotOf({ number }: Generation): { file: DiskFile; size: number; isNamed: boolean } {
+  #slotOf({ number }: Generation): Slot {
     const { env, path } = this.#options;
     const index = number % 2;
     this.#files[index] ??= {
       file: env.disk.open(`${path}/${journalFileNames[index]}`, { create: true }),
       size: 0,
       isNamed: false,
+      isErasureDue: false,
     };
     return this.#files[index];
   }
@@ -402,6 +418,7 @@ export class SyncJournal {
       () => {
         this.#retiring = null;
         this.#previous = null;
+        this.#eraseRetired();
       },
       (error) => {
         this.#retiring = null;
@@ -420,6 +437,30 @@ export class SyncJournal {
     if (slot === undefined || this.#state === "ended") return;
     await slot.file.writeInBackground([new Uint8Array(blockHeaderBytes)], 0);
     await slot.file.sync();
+  }
+
+  /** Needs no sync: the files are already invalid on stable storage, and a start removes them. */
+  #eraseRetired(): void {
+    if (this.#state !== "open") return;
+    const { env, backlog } = this.#options;
+    for (const [index, slot] of this.#files.entries()) {
+      const isCurrent = index === this.#current.number % 2;
+      const isInUse = isCurrent ? this.#isCurrentUsed || this.#writing !== null : this.#previous !== null;
+      if (slot?.isErasureDue !== true || isInUse || backlog.isSlow) continue;
+      try {
+        slot.file.truncate(0);
+        slot.size = 0;
+        slot.isErasureDue = false;
+      } catch (error) {
+        if (!isDiskFull(error)) return void this.#failed(error);
+      }
+    }
+    if (!this.#files.some((slot) => slot !== undefined && slot.size > 0)) return;
+    this.#eraseTimer ??= env.clock.after(eraseEveryMs, () => {
+      this.#eraseTimer = null;
+      for (const slot of this.#files) if (slot !== undefined) slot.isErasureDue = true;
+      this.#eraseRetired();
+    });
   }
 
   // ---- Closing ----
@@ -446,6 +487,7 @@ export class SyncJournal {
   /** The directory has failed or is being closed. The files stay as they are. */
   end(): void {
     this.#state = "ended";
+    this.#eraseTimer?.cancel();
     this.#timer?.cancel();
     this.#waiting.clear();
     for (const { resolve } of this.#marks.splice(0)) resolve(false);

@@ -145,6 +145,8 @@ class JournalModelRun {
     else if (kind === 26 && random.chance(this.#churn)) await this.#recreate(one);
     else if (kind === 28 && random.chance(2 * this.#churn)) await this.#replaceTopic();
     else if (kind === 27 && random.chance(0.1)) await this.#world.runFor(random.below(12_000));
+    // The journal erases its files after ten minutes.
+    else if (kind === 27 && random.chance(0.05)) await this.#world.runFor(595_000 + random.below(15_000));
     else await this.#world.runFor(random.below(8));
   }
 
