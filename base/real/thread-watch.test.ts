@@ -38,6 +38,7 @@ describe("the cause of a stall", () => {
     const call = { longestCallMs: 160, callsMs: 170, calls: 9, call: "write", path: "/d/0.log" };
     expect(causeOf(stall(300, { cpuMs: 5 }, call))).toBe("file-call");
     expect(causeOf(stall(400, { cpuMs: 390, gcMs: 210 }, call))).toBe("garbage-collection");
+    expect(causeOf(stall(225, { cpuMs: 2, gcMs: 225 }))).toBe("no-cpu");
     const work = { work: "metadata", about: "3 records", longestWorkMs: 350 };
     expect(causeOf(stall(400, {}, { ...call, ...work }))).toBe("metadata");
     expect(causeOf(stall(300, {}, { callsMs: 200, calls: 900, longestCallMs: 2 }))).toBe("file-calls");

@@ -112,7 +112,8 @@ const messages = {
 export function causeOf({ heldMs, cpuMs, gcMs, work }: ThreadStall): string {
   const half = heldMs / 2;
   if (work.longestCallMs > half) return "file-call";
-  if (gcMs > half) return "garbage-collection";
+  // A collection waits for other threads too, but not for nearly all of its time.
+  if (gcMs > half) return cpuMs < gcMs / 10 ? "no-cpu" : "garbage-collection";
   if (work.longestWorkMs > half) return work.work;
   if (work.callsMs > half) return "file-calls";
   return cpuMs < half ? "no-cpu" : "unknown";

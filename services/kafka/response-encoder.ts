@@ -42,7 +42,7 @@ export class ResponseEncoder {
     const response = buildErrorResponse(api, body, requestError);
     if (response === null) {
       const fields = { api: api.name, error: name, reason: requestError.message };
-      this.#log("warn", fields, "closing a client connection: no response can carry the error");
+      this.#log("warn", fields, "closing a client connection: its request cannot be served");
     }
     return response;
   }
