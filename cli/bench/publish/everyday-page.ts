@@ -39,16 +39,16 @@ function ratioAt(results: Results, key: string): Spread | null {
 }
 
 function tableOf(results: Results, rows: readonly Row[], earlier?: string): string {
-  const names = { ottla: "Ottla", ...(earlier && { earlier }), kafka: "Kafka" };
+  const names = { ottla: "Ottla", ...(earlier && { earlier: `Ottla ${earlier}` }), kafka: "Kafka" };
   const values = (key: string): string[] =>
     Object.keys(names).map((side) => valueText(runsOf(results, key, side), ""));
   return table(
-    ["", ...Object.values(names), "Ratio", `CPU, µs (${Object.values(names).join("/")})`],
+    ["Per second", ...Object.values(names), "Ottla ÷ Kafka", "CPU µs, in the same order"],
     rows.map(({ label, key }) => [
       label,
       ...values(key),
       ratioText(ratioAt(results, key)),
-      values(`${key} CPU`).join("/"),
+      values(`${key} CPU`).join(" / "),
     ]),
   );
 }
@@ -63,7 +63,7 @@ export function everydayBlocks(results: Results): Record<string, string> {
   const held = (side: string): string =>
     valueText(runsOf(results, "everyday-delay plain held ms", side), " ms");
   const note =
-    `The idle proxy added ${added} per round trip. While producing, each direction averaged at least\n` +
+    `The idle proxy added ${added} per round trip. Under load it was slower, and each direction averaged at least\n` +
     `${held("ottla")} for Ottla and ${held("kafka")} for Kafka.`;
   return {
     everyday: `${tableOf(results, main, origin.earlier)}\n\n${originText(origin)}`,
