@@ -86,7 +86,9 @@ const intact = { missing: [], duplicated: [], outOfOrder: [], foreign: [], holds
 
 describe("damaged bytes", () => {
   it("in the last segment of a stopped follower", { timeout: 120_000 }, async () => {
-    await using running = await runCluster({ brokers: 3, settings });
+    // The sync journal would repair the damage, if it still had the records.
+    const withoutJournal = { ...settings, "ottla.sync.journal.enable": "false" };
+    await using running = await runCluster({ brokers: 3, settings: withoutJournal });
     const load = await loaded(running);
     const follower = ((await leaderOf(running, 0)) % 3) + 1;
     await load.stop();
