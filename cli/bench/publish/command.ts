@@ -90,10 +90,10 @@ async function measure(options: PublishOptions, draft: string): Promise<Results>
       : alone.reduce(without, readResults(join(reference, resultsName)));
   // A page without its markers is refused now, and not after the run.
   filesOf(results, readPage());
+  if (build) buildTree(root);
   using scratch = scratchFolder(data, "ottla-earlier-");
   const earlier =
     againstCommit === undefined ? null : await earlierRelease(againstCommit, scratch.path, options);
-  if (build) buildTree(root);
   // The first access to memory is slow on a new virtual machine, which would count against the first system.
   if (!quick) await touchMemory();
   const bench = benchOf(

@@ -63,7 +63,7 @@ export function everydayBlocks(results: Results): Record<string, string> {
   const held = (side: string): string =>
     valueText(runsOf(results, "everyday-delay plain held ms", side), " ms");
   const note =
-    `The idle proxy added ${added} per round trip. Under load it was slower, and each direction averaged at least\n` +
+    `The idle proxy added ${added} per round trip. While producing, that rose: each way took at least\n` +
     `${held("ottla")} for Ottla and ${held("kafka")} for Kafka.`;
   return {
     everyday: `${tableOf(results, main, origin.earlier)}\n\n${originText(origin)}`,
