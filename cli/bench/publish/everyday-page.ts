@@ -43,12 +43,12 @@ function tableOf(results: Results, rows: readonly Row[], earlier?: string): stri
   const values = (key: string): string[] =>
     Object.keys(names).map((side) => valueText(runsOf(results, key, side), ""));
   return table(
-    ["Per second", ...Object.values(names), "Ottla ÷ Kafka", "CPU µs, in the same order"],
+    ["Per second", ...Object.values(names), "Ottla ÷ Kafka", "CPU µs (same order)"],
     rows.map(({ label, key }) => [
       label,
       ...values(key),
       ratioText(ratioAt(results, key)),
-      values(`${key} CPU`).join(" / "),
+      values(`${key} CPU`).join("; "),
     ]),
   );
 }
@@ -63,7 +63,7 @@ export function everydayBlocks(results: Results): Record<string, string> {
   const held = (side: string): string =>
     valueText(runsOf(results, "everyday-delay plain held ms", side), " ms");
   const note =
-    `The idle proxy added ${added} per round trip. While producing, that rose: each way took at least\n` +
+    `The idle proxy added ${added} per round trip. While producing, each direction averaged at least\n` +
     `${held("ottla")} for Ottla and ${held("kafka")} for Kafka.`;
   return {
     everyday: `${tableOf(results, main, origin.earlier)}\n\n${originText(origin)}`,

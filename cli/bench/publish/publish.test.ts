@@ -136,11 +136,9 @@ describe("the page", () => {
       const everyday = { date: "2026-03-04", machine: results.machine, versions: {}, earlier };
       return filesOf({ ...results, everyday, figures }, empty)["benchmarks.md"]!;
     };
-    expect(pageWith()).toContain(
-      "| TLS: offset commits | 750 | 500 | **1.50** (1.20–1.80) | 1,500 / 3,000 |",
-    );
+    expect(pageWith()).toContain("| TLS: offset commits | 750 | 500 | **1.50** (1.20–1.80) | 1,500; 3,000 |");
     expect(pageWith("0.9.0")).toContain("| Per second | Ottla | Ottla 0.9.0 | Kafka |");
-    expect(pageWith("0.9.0")).toContain("| 750 | 400 | 500 | **1.50** (1.20–1.80) | 1,500 / 2,800 / 3,000 |");
+    expect(pageWith("0.9.0")).toContain("| 750 | 400 | 500 | **1.50** (1.20–1.80) | 1,500; 2,800; 3,000 |");
   });
 
   it("forgets the figures, warm-ups and repeated runs of a group that is measured again", () => {
