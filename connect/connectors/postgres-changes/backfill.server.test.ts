@@ -103,6 +103,27 @@ describe("a backfill", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =>
     expect([after, source.snapshot, reader.stalled]).toEqual([{ id: 1, n: 1 }, "incremental", null]);
   });
 
+  it.each([1, 2_048])("follows changes that overtook an earlier commit, in batches of %i", async (size) => {
+    await using own = await startPostgres({
+      settings: ["synchronous_standby_names=absent", "synchronous_commit=local"],
+    });
+    await using shop = await ChangeFixture.create(own, tables(1));
+    const options = { ...chunksOf(5), "max.batch.size": size };
+    const offset = await started(shop, options);
+    await using writer = await shop.db.session("writer");
+    await writer.sql("SET synchronous_commit = on");
+    const committed = writer.sql("INSERT INTO other VALUES (1)");
+    const waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+    await expect.poll(() => shop.db.sql(`SELECT ${waiting}`)).toHaveLength(1);
+    for (const n of [1, 2]) await shop.db.sql(`UPDATE t SET n = ${n}`);
+    await using reader = shop.start(options, offset);
+    const first = await reader.take(3);
+    await shop.db.sql(`SELECT pg_cancel_backend(pid) ${waiting}`);
+    await committed;
+    const records = [...first, ...(await reader.take(1))];
+    expect(records.map(summary)).toEqual(["c other 1", "u t 1", "u t 1", "r t 1"]);
+  });
+
   it("dates its rows no later than the changes that follow them", async () => {
     await using shop = await ChangeFixture.create(server, tables(1));
     const option = "snapshot.select.statement.overrides";

@@ -14,9 +14,11 @@ import { ConfigError, fullMessage, retriable } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
 import { readDefinitions } from "./catalog.ts";
 import { originAt } from "./change-events.ts";
+import { type ChunkSnapshot, fitsInto } from "./chunk-order.ts";
 import { Deletes } from "./deletes.ts";
 import { hasSeen, readOffset, shortXid } from "./offsets.ts";
-import { type Message, parseLsn, type Tuple } from "./pgoutput.ts";
+import { type Message, parseLsn, type RowMessage, type Tuple } from "./pgoutput.ts";
+import type { ReplicationStream } from "./replication-stream.ts";
 import { isLockTimeout, sqlStateOf } from "./session.ts";
 import {
   beginSnapshot,
@@ -28,16 +30,17 @@ import {
 } from "./snapshot.ts";
 import type { Mark } from "./stale-keys.ts";
 import { backfillFlag, flagId } from "./table-flags.ts";
+import type { TableFormat } from "./table-format.ts";
 import { fullName, sqlName } from "./table-selection.ts";
 
-interface Chunk {
+/** A chunk that keeps arriving too early is emitted anyway. The changes after it end at the same rows. */
+const rereadsMax = 10;
+
+interface Chunk extends ChunkSnapshot {
   readonly query: TableQuery;
   readonly rows: readonly Tuple[];
   /** The key of the last row, or null at the end of the table. */
   readonly key: string | null;
-  /** What the snapshot has seen committed before this LSN. */
-  readonly walEnd: bigint;
-  readonly sees: (xid: number) => boolean;
   /** When its snapshot was taken, by the server's clock. */
   readonly micros: bigint;
 }
@@ -111,6 +114,7 @@ export class Backfill implements AsyncDisposable {
   #isCancelled: boolean;
   #query: TableQuery | null = null;
   #chunk: Chunk | null = null;
+  #rereads = 0;
   /** Where the topic ended before the first row was read. */
   #mark: Mark | null;
   /** Set when all rows have been emitted, and the search for stale keys begins. */
@@ -300,6 +304,29 @@ export class Backfill implements AsyncDisposable {
     return { query, rows, key, walEnd: parseLsn(now!.walEnd), sees, micros: BigInt(now!.micros) };
   }
 
+  /** Call it before reading `messages`. A chunk that would overtake its own changes is read again. */
+  async checkOrder(
+    messages: readonly Message[],
+    stream: ReplicationStream,
+    formats: ReadonlyMap<number, TableFormat | null>,
+  ): Promise<void> {
+    const chunk = this.#chunk;
+    if (chunk === null || this.#rereads >= rereadsMax) return;
+    const { format, members } = chunk.query.target;
+    let keys: Set<string> | undefined;
+    const hasRow = ({ oid, after }: RowMessage): boolean => {
+      if (after === null || !members.some(({ publishedAs }) => publishedAs?.oid === oid)) return false;
+      keys ??= new Set(chunk.rows.map((row) => format.keyText(row)));
+      const key = formats.get(oid)?.keyText(after);
+      return key === undefined || keys.has(key);
+    };
+    const fits = (more: readonly Message[]): boolean | null =>
+      fitsInto([...messages, ...more], chunk, hasRow);
+    if (fits([]) ?? (await stream.lookAhead(fits))) return;
+    this.#chunk = null;
+    this.#rereads++;
+  }
+
   /**
    * Call it between transactions, with the next one if that has arrived. Returns the events of a
    * chunk that belongs here, or else null.
@@ -319,6 +346,7 @@ export class Backfill implements AsyncDisposable {
     const topic = this.#mark && events[0]?.topic && this.#capture.written?.topicOf(events[0]);
     if (topic && topic !== this.#mark!.topic) this.#skipDeletes("its rows are routed to several topics");
     this.#chunk = null;
+    this.#rereads = 0;
     this.#key = chunk.key;
     this.#rows += events.length;
     if (chunk.key !== null) this.#updateFields(chunk.query.isResumable);

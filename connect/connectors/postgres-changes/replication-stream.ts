@@ -151,6 +151,16 @@ export class ReplicationStream implements Disposable {
     return batch;
   }
 
+  /** Waits until `decide` has seen enough of the queue. Returns null if no more messages can be queued. */
+  async lookAhead<T>(decide: (queued: readonly Message[]) => T | null): Promise<T | null> {
+    for (;;) {
+      const decision = decide(this.#queue);
+      if (decision !== null || this.#failure !== null || this.#connection.stream.isPaused()) return decision;
+      this.#arrival = Promise.withResolvers();
+      await this.#arrival.promise;
+    }
+  }
+
   #endSilence(): void {
     if (this.#isSilent) this.#context.stalled(null);
     this.#isSilent = false;

@@ -45,6 +45,10 @@ class ChangeReader {
     this.#backfill = backfill;
   }
 
+  get formats(): ReadonlyMap<number, TableFormat | null> {
+    return this.#formats;
+  }
+
   get offset(): SourceOffset {
     this.#repairs.settle();
     return { ...this.#progress.offset, ...this.#backfill.fields, known_tables: this.#capture.known.text };
@@ -238,6 +242,7 @@ export async function* streamChanges(
     if (deletes !== null) stream.ping();
     if (deletes?.length) yield [...deletes, { offset: reader.offset }];
     if (messages.length === 0) messages = await stream.next();
+    await backfill.checkOrder(messages, stream, reader.formats);
     const records: SourceRecord[] = [];
     try {
       messages = await reader.read(messages, records, surveys[0]?.lsn ?? null);
