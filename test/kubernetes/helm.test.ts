@@ -158,7 +158,7 @@ describe("a release of 0.4 under load", options, () => {
       updateStrategy: { partition: 2, minReadySeconds: 30 },
     });
     await release.settle();
-    await release.kubectl("delete pod events-ottla-0");
+    await release.replacePods([0]);
     await release.settle();
     expect(await images()).toEqual([earlier, earlier, current]);
     expect(await settingsOf(0)).toContain("log.retention.hours=100");
@@ -179,7 +179,7 @@ describe("a release of 0.4 under load", options, () => {
 
   step("replaces the deleted pod of the active controller", async () => {
     const { controllerId } = JSON.parse(await release.ottla("cluster status --json --wait 60"));
-    await release.kubectl(`delete pod events-ottla-${controllerId}`);
+    await release.replacePods([controllerId]);
   });
 
   step("refuses a bad setting, and rolls back, without touching a pod", async () => {
@@ -205,7 +205,7 @@ describe("a release of 0.4 under load", options, () => {
 
   step("runs an offline command, and stops no other pod meanwhile", async () => {
     await release.kubectl("create configmap events-ottla-offline --from-literal=pods=0");
-    await release.kubectl("delete pod events-ottla-0");
+    await release.replacePods([0]);
     const check = "exec events-ottla-0 -c prepare -- ottla log check /var/lib/kafka/data/logs";
     await eventually("the logs are checked", () => release.kubectl(check));
     await expect(release.apply(retention(300))).rejects.toThrow("events-ottla-0 is not ready");
@@ -214,7 +214,7 @@ describe("a release of 0.4 under load", options, () => {
     await release.apply({});
     expect(await podIds()).toEqual(before);
     await release.kubectl("delete configmap events-ottla-offline");
-    await release.kubectl("delete pod events-ottla-0");
+    await release.replacePods([0]);
   });
 
   step("grows to five nodes", async () => {
@@ -259,12 +259,12 @@ describe("a release of 0.4 under load", options, () => {
 
   it("still has them after two volumes are lost and the quorum is recovered", async () => {
     await release.kubectl("delete pvc data-events-ottla-0 data-events-ottla-2 --wait=false");
-    await release.kubectl("delete pod events-ottla-0 events-ottla-2 --grace-period=1");
+    await release.replacePods([0, 2], "--grace-period=1");
     await release.kubectl("wait pod/events-ottla-1 --for=condition=Ready=false --timeout=300s");
     const status = (): Promise<string> => release.ottla("cluster status").catch(String);
     await eventually("the status has the remedy", async () => (await status()).includes("cluster recover"));
     await release.kubectl("create configmap events-ottla-offline --from-literal=pods=0,1,2");
-    await release.kubectl("delete pods -l app.kubernetes.io/component=node --grace-period=1");
+    await release.replacePods([0, 1, 2], "--grace-period=1");
     await eventually("pod 1 is offline", () => release.kubectl("exec events-ottla-1 -c prepare -- ls"));
     await release.kubectl(
       "exec events-ottla-1 -c prepare -- ottla cluster recover /var/lib/kafka/data/logs --yes",
@@ -273,9 +273,9 @@ describe("a release of 0.4 under load", options, () => {
       [1, "0,2"],
       [0, "2"],
       [2, ""],
-    ]) {
+    ] as const) {
       await release.kubectl("patch configmap events-ottla-offline -p", [JSON.stringify({ data: { pods } })]);
-      await release.kubectl(`delete pod events-ottla-${pod}`);
+      await release.replacePods([pod]);
       await eventually("it is ready", () =>
         release.kubectl(`wait pod/events-ottla-${pod} --for=condition=Ready`),
       );

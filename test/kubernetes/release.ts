@@ -68,6 +68,19 @@ export class Release implements AsyncDisposable {
       .items;
   }
 
+  /** kubectl's own wait can mistake a new pod for the deleted one of the same name, and then never ends. */
+  async replacePods(ordinals: readonly number[], ...flags: string[]): Promise<void> {
+    const names = ordinals.map((ordinal) => `events-ottla-${ordinal}`);
+    const ids = async (): Promise<string[]> =>
+      (await this.pods()).flatMap(({ metadata }) => (names.includes(metadata.name) ? [metadata.uid] : []));
+    const before = await ids();
+    await this.kubectl("delete pods --wait=false", [...names, ...flags]);
+    await eventually(
+      `there are new pods for ${names.join(", ")}`,
+      async () => (await ids()).filter((id) => !before.includes(id)).length === names.length,
+    );
+  }
+
   /** Waits until the rollout has ended and the cluster is healthy. */
   async settle(): Promise<void> {
     await this.kubectl("rollout status statefulset/events-ottla --timeout=600s");
