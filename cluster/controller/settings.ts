@@ -37,6 +37,7 @@ interface EffectiveSetting {
 export interface TopicSettings {
   /** All names, in the order in which they are listed. */
   readonly names: readonly string[];
+  readonly listedOnlyIfSet?: readonly string[];
   /** Why the value is invalid, as a sentence; null if it is valid. `name` must be one of `names`. */
   problem(name: string, value: string): string | null;
   /** Normalizes a valid value to the spelling that every release can read. */

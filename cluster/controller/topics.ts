@@ -278,7 +278,8 @@ function describedConfigs(
   settings: TopicSettings,
 ): NewTopicResult["configs"] {
   const own = new Map(topic.configs.map(({ name, value }) => [name, value]));
-  return settings.names.map((name) => {
+  const listed = settings.names.filter((name) => own.has(name) || !settings.listedOnlyIfSet?.includes(name));
+  return listed.map((name) => {
     const value = own.get(name);
     const { text, source } = settings.effective(image, topic.name, name);
     const isOwn = value !== undefined && value !== null;

@@ -127,11 +127,13 @@ function topicConfigs(deps: BrokerDeps, topicName: string): Described[] {
     throw new BrokerError("INVALID_TOPIC_EXCEPTION", `"${topicName.slice(0, 300)}" is an invalid topic name`);
   }
   requireTopicByName(deps.metadata.image, topicName);
-  return [...topicSettings.values()].map((definition) => ({
+  const all = [...topicSettings.values()].map((definition) => ({
     definition,
     readOnly: false,
     synonyms: deps.topicConfigs.synonyms(topicName, definition.name),
   }));
+  // Only the settings of Kafka 3 have no default.
+  return all.filter(({ synonyms }) => synonyms.length > 0);
 }
 
 function brokerConfigs(deps: BrokerDeps, resourceType: number, resourceName: string): Described[] {

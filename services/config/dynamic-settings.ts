@@ -29,6 +29,8 @@ import type { NodeConfig } from "./node-config.ts";
 import { type ConfigDefinition, plainText, string, type ValueType, valueProblem } from "./setting-types.ts";
 import {
   convertSynonym,
+  formerNames,
+  kafka3Names,
   type TopicSettingName,
   type TopicValueOf,
   topicDefaultSettings,
@@ -222,8 +224,10 @@ export class TopicConfigs {
 
   value<Name extends TopicSettingName>(topicName: string, name: Name): TopicValueOf<Name> {
     const { configs } = this.#image();
+    const own = configs.get(`topic:${topicName}`);
     if (
-      configs.get(`topic:${topicName}`)?.has(name) ||
+      own?.has(name) ||
+      own?.has(formerNames[name] ?? name) ||
       (isInternalTopic(topicName) && name in internalDefaults)
     )
       return this.#parsed(topicName, name);
@@ -249,6 +253,10 @@ export class TopicConfigs {
     const found: SettingSynonym[] = [];
     const ofTopic = configs.get(`topic:${topicName}`)?.get(name);
     if (ofTopic !== undefined) found.push({ name, text: ofTopic, source: configSource.topic });
+    const former = formerNames[name];
+    const ofFormer = former && configs.get(`topic:${topicName}`)?.get(former);
+    // Reported as a default, or tools that manage a topic's own settings would keep trying to delete it.
+    if (ofFormer) found.push({ name: former, text: ofFormer, source: configSource.default });
     const { nodeId, values } = this.#config;
     for (const [setting, factor] of Object.entries(topicSynonyms[name] ?? {})) {
       const add = (text: string | null | undefined, source: number): void => {
@@ -297,6 +305,7 @@ export function controllerSettings(config: NodeConfig, clusterId: string): Contr
     },
     topics: {
       names: topicNames,
+      listedOnlyIfSet: kafka3Names,
       problem: topicSettingProblem,
       plain: (name, value) => changeable.plain("topic", name, value),
       effective,

@@ -11,6 +11,7 @@ import {
   long,
   longMaxText,
   setting,
+  string,
   valueProblem,
   withoutEffect,
 } from "./setting-types.ts";
@@ -25,6 +26,29 @@ const strategy = choice(
   `${subjects}.RecordNameStrategy`,
   `${subjects}.TopicRecordNameStrategy`,
 );
+
+const oneFormat = "Batches always have format 2, and are never converted to an older one.";
+
+/** Kafka 4 dropped these, but older topics and tools have them. They are described only where they are set. */
+const kafka3Settings = [
+  withoutEffect("message.format.version", string, null, oneFormat),
+  withoutEffect("message.downconversion.enable", boolean, null, oneFormat),
+  setting(
+    "message.timestamp.difference.max.ms",
+    long(0),
+    null,
+    "From Kafka 3: this topic's default for message.timestamp.before.max.ms and " +
+      "message.timestamp.after.max.ms.",
+  ),
+] as const;
+
+export const kafka3Names: readonly string[] = kafka3Settings.map(({ name }) => name);
+
+/** The setting of Kafka 3 that applies if a topic does not have the newer one (KIP-937). */
+export const formerNames: Readonly<Record<string, string>> = {
+  "message.timestamp.before.max.ms": "message.timestamp.difference.max.ms",
+  "message.timestamp.after.max.ms": "message.timestamp.difference.max.ms",
+};
 
 const topicSettingList = [
   setting(
@@ -168,6 +192,7 @@ const topicSettingList = [
   withoutEffect("remote.log.delete.on.disable", boolean, "false", later),
   withoutEffect("local.retention.ms", long(-2), "-2", later),
   withoutEffect("local.retention.bytes", long(-2), "-2", later),
+  ...kafka3Settings,
 ] as const;
 
 type AnySetting = (typeof topicSettingList)[number];
