@@ -21,6 +21,7 @@ import { createBroker } from "./broker/broker.ts";
 import { ProducerIds } from "./broker/producer-ids.ts";
 import { type Cleaner, nodeCleaners } from "./cleaning/cleaner.ts";
 import { TopicConfigs } from "./config/dynamic-settings.ts";
+import { newlyIgnoredSettings } from "./config/ignored-settings.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import {
   coordinatorSettingsOf,
@@ -116,6 +117,7 @@ export class BrokerServer implements MetadataFollower {
   readonly #assignments: DirectoryAssignments;
   readonly #lifecycle: BrokerLifecycle;
   #features: MetadataImage["features"] | null = null;
+  #checkedConfigs: MetadataImage["configs"] | null = null;
   #wasComplete = false;
   #outdatedPaths: string[] = [];
   /** Why the controller permanently refuses this broker. */
@@ -409,6 +411,14 @@ export class BrokerServer implements MetadataFollower {
     if (metadata.isComplete) noteApplied(this.#options.directories, image);
     if (delta.configs.size > 0 || image.features !== this.#features) this.logs.configsChanged();
     this.#features = image.features;
+    if (metadata.isComplete) this.#warnOfIgnoredSettings(image);
     this.#lifecycle.metadataApplied();
+  }
+
+  #warnOfIgnoredSettings({ configs }: MetadataImage): void {
+    if (configs === this.#checkedConfigs) return;
+    for (const [warning, owners] of newlyIgnoredSettings(this.#checkedConfigs, configs))
+      this.#options.env.log.warn({ setFor: owners.slice(0, 10).join(", "), count: owners.length }, warning);
+    this.#checkedConfigs = configs;
   }
 }

@@ -6,7 +6,7 @@ import { silentText } from "../../operations/status/cluster-problems.ts";
 import { checkReachability } from "../../operations/status/reachability.ts";
 import { connectionOf } from "../options/connection.ts";
 import { type ConnectionFlags, wholeNumber, withAdmin, withCluster, withReader } from "../options/options.ts";
-import { print, printJson, table } from "../output/print.ts";
+import { print, printJson, progress, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 
 interface SubjectOptions extends ConnectionFlags {
@@ -92,6 +92,7 @@ async function set(pairs: string[], options: ChangeOptions): Promise<void> {
     }),
   );
   await alter({ subject, set: values }, `set ${Object.keys(values).join(", ")}`, options);
+  await warnOfIgnored(subject.type === "topic" ? "topic" : "broker", values);
 }
 
 async function remove(names: string[], options: ChangeOptions): Promise<void> {
@@ -105,4 +106,15 @@ async function alter(change: ConfigChange, done: string, options: ChangeOptions)
     if (options.json) printJson({ ...change, validateOnly });
     else print(validateOnly ? "the change is valid" : done);
   });
+}
+
+export async function warnOfIgnored(
+  scope: "topic" | "broker",
+  values: Record<string, string>,
+): Promise<void> {
+  const { ignoredSettingWarning } = await import("../../services/config/ignored-settings.ts");
+  for (const [name, value] of Object.entries(values)) {
+    const warning = ignoredSettingWarning(scope, name, value);
+    if (warning !== undefined) progress(`warning: ${warning}`);
+  }
 }

@@ -16,6 +16,7 @@ import {
 } from "../options/options.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { warnOfIgnored } from "./config.ts";
 import { setReplication } from "./replication.ts";
 
 interface CreateOptions extends ConnectionFlags {
@@ -72,6 +73,7 @@ async function create(admin: Admin, name: string, options: CreateOptions): Promi
     : (await admin.createTopics([wanted]))[0];
   await admin.waitForTopic(name);
   if (made === null) return options.json ? printJson({ name }) : print(`${name} already exists`);
+  if (options.config !== undefined) await warnOfIgnored("topic", options.config);
   if (options.json) printJson(made);
   else {
     const { partitions: count, replicationFactor: factor } = made!;

@@ -193,7 +193,9 @@ function registryConfigs(deps: BrokerDeps, resource: Resource, context: RequestC
 }
 
 function rowOf({ definition, readOnly, synonyms }: Described, request: Request): Config {
-  const { name, sensitive, type, doc } = definition;
+  const { name, sensitive, type, effect } = definition;
+  // Consoles show this text where the setting is changed.
+  const doc = effect ? definition.doc : `This setting has no effect in Ottla. ${definition.doc}`;
   const first = synonyms[0];
   const shown = (text: string): string | null => (sensitive ? null : text);
   const source = first?.source ?? configSource.default;

@@ -192,3 +192,13 @@ export function withoutEffect<const Name extends string, T>(
 ): ConfigDefinition<T> & { readonly name: Name } {
   return { ...setting(name, type, defaultText, doc, options), effect: false };
 }
+
+/** Undefined if the setting has an effect, or if the value is its default and so asks for nothing. */
+export function whyWithoutEffect(
+  definition: ConfigDefinition | undefined,
+  value: string,
+  defaultText = definition?.defaultText,
+): string | undefined {
+  if (definition === undefined || definition.effect) return undefined;
+  return plainText(definition.type, value).toLowerCase() === defaultText ? undefined : definition.doc;
+}

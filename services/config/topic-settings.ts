@@ -13,11 +13,14 @@ import {
   setting,
   string,
   valueProblem,
+  whyWithoutEffect,
   withoutEffect,
 } from "./setting-types.ts";
 
 const throttle = "Every replica that is not in sync is throttled: see leader.replication.throttled.rate.";
 const later = "Ottla does not have this feature yet.";
+const jitter = "Segments roll without jitter.";
+const preallocation = "Segment files grow as they are written.";
 const flush = "See ottla.flush.policy.";
 
 const subjects = "io.confluent.kafka.serializers.subject";
@@ -72,12 +75,7 @@ const topicSettingList = [
   ),
   setting("segment.bytes", int(14), null, "The maximum size of a segment, in bytes."),
   setting("segment.ms", long(1), null, "The age at which a new segment is started, in ms."),
-  withoutEffect(
-    "segment.jitter.ms",
-    long(0),
-    null,
-    "The maximum random jitter subtracted from the segment roll time, in ms.",
-  ),
+  withoutEffect("segment.jitter.ms", long(0), null, jitter),
   setting(
     "segment.index.bytes",
     int(4),
@@ -153,7 +151,7 @@ const topicSettingList = [
   setting("file.delete.delay.ms", long(0), null, "How long the file of a removed segment is kept, in ms."),
   withoutEffect("flush.messages", long(1), null, flush),
   withoutEffect("flush.ms", long(0), "9223372036854775807", flush),
-  withoutEffect("preallocate", boolean, null, "Whether segment files are preallocated."),
+  withoutEffect("preallocate", boolean, null, preallocation),
   setting(
     "unclean.leader.election.enable",
     boolean,
@@ -212,6 +210,17 @@ export function topicSettingProblem(name: string, value: string | null): string 
   return valueProblem(definition.type, name, value);
 }
 
+/**
+ * Returns why this value of a topic setting has no effect. Undefined if it has one, if it is the default, or
+ * if the name is unknown, which `topicSettingProblem` reports.
+ */
+export function topicSettingWithoutEffect(name: string, value: string): string | undefined {
+  const definition = topicSettings.get(name);
+  if (definition === undefined || definition.effect) return undefined;
+  const ofBroker = topicDefaultSettings.findLast((one) => one.name in (topicSynonyms[name] ?? {}));
+  return whyWithoutEffect(definition, value, definition.defaultText ?? ofBroker?.defaultText);
+}
+
 /** The settings of brokers that give the defaults of topics. */
 export const topicDefaultSettings = [
   setting(
@@ -247,18 +256,8 @@ export const topicDefaultSettings = [
     "The age at which a new segment is started. Overrides log.roll.hours.",
   ),
   setting("log.roll.hours", int(1), "168", "The age at which a new segment is started."),
-  withoutEffect(
-    "log.roll.jitter.ms",
-    long(0),
-    null,
-    "The maximum random jitter subtracted from the segment roll time.",
-  ),
-  withoutEffect(
-    "log.roll.jitter.hours",
-    int(0),
-    "0",
-    "The maximum random jitter subtracted from the segment roll time.",
-  ),
+  withoutEffect("log.roll.jitter.ms", long(0), null, jitter),
+  withoutEffect("log.roll.jitter.hours", int(0), "0", jitter),
   setting(
     "log.index.size.max.bytes",
     int(4),
@@ -327,7 +326,7 @@ export const topicDefaultSettings = [
   setting("log.segment.delete.delay.ms", long(0), "60000", "How long the file of a removed segment is kept."),
   withoutEffect("log.flush.interval.messages", long(1), longMaxText, "See ottla.flush.policy."),
   withoutEffect("log.flush.interval.ms", long(0), null, "See ottla.flush.policy."),
-  withoutEffect("log.preallocate", boolean, "false", "Whether segment files are preallocated."),
+  withoutEffect("log.preallocate", boolean, "false", preallocation),
 ] as const;
 
 /**
