@@ -28,7 +28,8 @@ export function newlyIgnoredSettings(before: Configs | null, after: Configs): Ma
     const earlier = before?.get(key);
     if (earlier === values) continue;
     for (const [name, value] of values) {
-      if (earlier?.get(name) === value) continue;
+      // Every throttled reassignment sets these, also `ottla cluster rebalance`.
+      if (earlier?.get(name) === value || name.includes(".replication.throttled.")) continue;
       const warning = ignoredSettingWarning(key.startsWith("topic:") ? "topic" : "broker", name, value);
       if (warning === undefined) continue;
       if (!found.has(warning)) found.set(warning, []);
