@@ -58,6 +58,7 @@ const quickToLoad = [
   "cli/main.ts",
   "registry/index.ts",
   "services/cleaning/thread-main.ts",
+  "services/compression/thread-main.ts",
   "registry/decisions/thread-main.ts",
   "cli/records/produce.ts",
   "cli/launch/dev.ts",

@@ -175,7 +175,8 @@ export function configDoc(): string {
     topicsIntroduction,
     `${topicsTable()}\n`,
     "## Accepted without effect\n",
-    "Ottla accepts these broker and topic settings so that configurations written for Kafka work.\n",
+    "Ottla accepts these broker and topic settings so that configurations written for Kafka work.",
+    "A value other than the default causes a warning from the broker and the command line.\n",
     ignoredTable(),
   ];
   return `${sections.join("\n")}\n`;

@@ -20,6 +20,7 @@ import type { Peers, RegisteredListener } from "../proto/peer/peer-api.ts";
 import { createBroker } from "./broker/broker.ts";
 import { ProducerIds } from "./broker/producer-ids.ts";
 import { type Cleaner, nodeCleaners } from "./cleaning/cleaner.ts";
+import { ProduceCompression } from "./compression/produce-compression.ts";
 import { TopicConfigs } from "./config/dynamic-settings.ts";
 import { newlyIgnoredSettings } from "./config/ignored-settings.ts";
 import type { NodeConfig } from "./config/node-config.ts";
@@ -111,6 +112,7 @@ export class BrokerServer implements MetadataFollower {
   readonly reachability: PeerReachability;
   readonly #options: BrokerServerOptions;
   readonly #topicConfigs: TopicConfigs;
+  readonly #compression: ProduceCompression;
   readonly #diskTrouble: DiskTrouble;
   readonly #rounds: readonly LeaderRounds[];
   readonly #cleaners: readonly Cleaner[];
@@ -182,6 +184,9 @@ export class BrokerServer implements MetadataFollower {
     this.#lifecycle = this.#createLifecycle();
     this.leadership = new LeadershipCheck({ clock: env.clock, metadata, controller, connect });
     this.schemas = new BrokerSchemas({ ...options, replicas, leadership: this.leadership, connect });
+    // Above what back-pressure admits, so that a busy thread slows producers down.
+    const heldBytesMax = 2 * options.memory.of.requests.bytes;
+    this.#compression = new ProduceCompression({ env, topicConfigs, heldBytesMax });
     const handlers = createBroker({
       nodeId: broker.nodeId,
       clusterId: directories.clusterId,
@@ -198,6 +203,7 @@ export class BrokerServer implements MetadataFollower {
       intake: directories.intake,
       memory: this.#options.memory,
       quotas: brokerQuotas(config, env, () => metadata.image.quotas),
+      compression: this.#compression,
       validation: new ProduceValidation(options, this.schemas),
       groups: this.groups,
       groupSettings: () => settings,
@@ -372,6 +378,7 @@ export class BrokerServer implements MetadataFollower {
   }
 
   async stop(): Promise<void> {
+    this.#compression.stop();
     this.#lifecycle.stop();
     this.#diskTrouble.stop();
     this.reachability.stop();

@@ -105,19 +105,19 @@ export function createCodecs(load: (name: string) => unknown): Codecs {
   const lz4 = native<typeof Lz4>("lz4-napi");
   const checksums = native<Pick<Codecs, "crc32c">>("@node-rs/crc32");
 
-  function compress(name: CompressionName, bytes: Uint8Array): Uint8Array {
+  function compress(name: CompressionName, bytes: Uint8Array, level?: number): Uint8Array {
     switch (name) {
       case "none":
         return Buffer.from(bytes);
       case "gzip":
-        return zlib().gzipSync(bytes);
+        return zlib().gzipSync(bytes, { level });
       case "snappy":
         return snappyCompress(snappy(), bytes);
       case "lz4":
         return lz4()?.compressFrameSync(asBuffer(bytes)) ?? lz4CompressFrame(bytes);
       case "zstd":
         return zlib().zstdCompressSync(bytes, {
-          params: { [zlib().constants.ZSTD_c_compressionLevel]: 3 },
+          params: { [zlib().constants.ZSTD_c_compressionLevel]: level ?? 3 },
           pledgedSrcSize: bytes.length,
         });
     }

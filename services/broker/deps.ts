@@ -10,7 +10,7 @@ import type { GroupCoordinator } from "../../cluster/coordinator/group-coordinat
 import type * as transactions from "../../cluster/coordinator/transactions/coordinator.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
-import type { BrokerQuotas, CancelSignal, RecordIntake } from "../../proto/broker-api.ts";
+import type { BrokerQuotas, CancelSignal, RecordIntake, RequestContext } from "../../proto/broker-api.ts";
 import type { BrokerError } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
 import type { AllocateProducerIdsResponse } from "../../proto/peer/peer-api.ts";
@@ -130,6 +130,18 @@ export interface ValidationPort {
   ): T | Promise<T>;
 }
 
+/** Applies the topics' compression.type. */
+export interface CompressionPort {
+  /** Whether requests have to go through `run`. */
+  readonly isActive: boolean;
+  /** Replaces batches in `request`, and calls `proceed` in the order of the connection's requests. */
+  run<T>(
+    request: RequestOf<"Produce">,
+    context: RequestContext,
+    proceed: () => T | Promise<T>,
+  ): T | Promise<T>;
+}
+
 /** One log directory of this broker. */
 export interface LogDirState {
   readonly path: string;
@@ -181,6 +193,7 @@ export interface BrokerDeps {
   readonly intake: RecordIntake;
   readonly memory: MemoryBudget;
   readonly quotas?: BrokerQuotas;
+  readonly compression?: CompressionPort;
   readonly validation?: ValidationPort;
   readonly logDirs: () => readonly LogDirState[];
   readonly problems?: ProblemSource;

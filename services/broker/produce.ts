@@ -3,7 +3,7 @@
 // partition does not depend on the others. The first write of a transaction to a partition, and those behind
 // it, wait for the coordinator of the transaction. A few kilobytes can take a long time to decompress, so
 // when the time budget of this turn is used up, the remaining batches are copied and appended in later turns,
-// still in order.
+// still in order. Compression and schema validation may hold a request first, and keep the order too.
 //
 // Source: kafka-protocol Produce; acks 0 and 1 respond once the batch is in the page cache
 
@@ -36,7 +36,7 @@ type Acks = -1 | 0 | 1;
 type Context = RequestContext & { readonly refusals?: Refusals };
 type Appended = ReturnType<ClientPartition["append"]>;
 
-const firstVersionWithZstd = 7;
+export const firstVersionWithZstd = 7;
 /** In earlier versions, the client adds the partitions to its transaction (KIP-890). */
 const firstVersionThatAddsPartitions = 12;
 /** The client id that may write to internal topics. */
@@ -60,6 +60,23 @@ interface TopicAttempts {
 
 /** Returns no promise if nothing has to be awaited, as is usual with acks 0 and 1. */
 export function handleProduce(
+  deps: BrokerDeps,
+  request: Request,
+  context: RequestContext,
+): Response | Promise<Response> {
+  if (deps.compression?.isActive) return compressAndProduce(deps, request, context);
+  return produceAsIs(deps, request, context);
+}
+
+function compressAndProduce(
+  deps: BrokerDeps,
+  request: Request,
+  context: RequestContext,
+): Response | Promise<Response> {
+  return deps.compression!.run(request, context, () => produceAsIs(deps, request, context));
+}
+
+function produceAsIs(
   deps: BrokerDeps,
   request: Request,
   context: RequestContext,

@@ -24,6 +24,7 @@ import {
   schemasTopic,
 } from "../../cluster/metadata/schema-registry.ts";
 import type { PartitionConfig } from "../../cluster/replication/replication-deps.ts";
+import type { TopicCompression } from "../compression/recompress.ts";
 import { rackAwareSelector } from "./broker-settings.ts";
 import type { NodeConfig } from "./node-config.ts";
 import { type ConfigDefinition, plainText, string, type ValueType, valueProblem } from "./setting-types.ts";
@@ -126,6 +127,9 @@ type TopicConfigsBasis = Pick<
   "nodeId" | "values" | "flushPolicy" | "produceValidation" | "producerExpirationMs"
 >;
 
+/** Higher levels take hundreds of megabytes for a large batch. */
+const zstdLevelMax = 19;
+
 const reserveUsers: ReadonlyMap<string, ReserveUser> = new Map([
   [offsetsTopic, "groups"],
   [transactionsTopic, "transactions"],
@@ -148,6 +152,8 @@ export class TopicConfigs {
   /** The values for topics without their own, by setting. Valid for one state of the settings. */
   readonly #inherited = new Map<TopicSettingName, unknown>();
   #inheritedOf: MetadataImage["configs"] | null = null;
+  #hasCompression = false;
+  #hasCompressionOf: MetadataImage["configs"] | null = null;
 
   constructor(config: TopicConfigsBasis, image: () => MetadataImage) {
     this.#config = config;
@@ -206,6 +212,32 @@ export class TopicConfigs {
       minLagMs: this.value(topicName, "min.compaction.lag.ms"),
       maxLagMs: this.value(topicName, "max.compaction.lag.ms"),
       deleteRetentionMs: this.value(topicName, "delete.retention.ms"),
+    };
+  }
+
+  /** False if all topics keep their producers' compression. */
+  get hasCompression(): boolean {
+    const image = this.#image();
+    if (this.#hasCompressionOf === image.configs) return this.#hasCompression;
+    this.#hasCompressionOf = image.configs;
+    const isCodec = (text?: string | null): boolean => (text ?? "producer") !== "producer";
+    this.#hasCompression =
+      isCodec(dynamicText(this.#config, image, "compression.type")) ||
+      [...image.configs.values()].some((values) => isCodec(values.get("compression.type")));
+    return this.#hasCompression;
+  }
+
+  /** Null if the topic keeps its producers' compression. */
+  compression(topicName: string): TopicCompression | null {
+    const type = this.value(topicName, "compression.type");
+    if (type === "producer") return null;
+    const hasLevel = type === "gzip" || type === "zstd";
+    return {
+      name: type === "uncompressed" ? "none" : type,
+      level: hasLevel
+        ? Math.min(zstdLevelMax, this.value(topicName, `compression.${type}.level`))
+        : undefined,
+      maxBytes: this.value(topicName, "max.message.bytes"),
     };
   }
 
@@ -273,7 +305,8 @@ export class TopicConfigs {
       );
     }
     const own = topicSettings.get(name)?.defaultText ?? null;
-    if (own !== null) found.push({ name, text: own, source: configSource.default });
+    if (own !== null && topicSynonyms[name]?.[name] === undefined)
+      found.push({ name, text: own, source: configSource.default });
     return found;
   }
 }

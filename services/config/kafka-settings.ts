@@ -74,9 +74,6 @@ export const kafkaSettings = [
   ),
 
   none("remote.log.storage.system.enable", boolean, "false", later),
-  none("compression.gzip.level", int(-1, 9), "-1", later),
-  none("compression.lz4.level", int(1, 17), "9", later),
-  none("compression.zstd.level", int(-131_072, 22), "3", later),
   none("log.message.downconversion.enable", boolean, "true", ours),
   none("log.flush.scheduler.interval.ms", long(0), longMaxText, "See ottla.flush.policy."),
   none("log.flush.offset.checkpoint.interval.ms", int(0), "60000", "See ottla.flush.policy."),

@@ -30,9 +30,29 @@ const strategy = choice(
   `${subjects}.TopicRecordNameStrategy`,
 );
 
+/** Topics and brokers use the same names. */
+const compressionSettings = [
+  setting(
+    "compression.type",
+    choice("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
+    "producer",
+    "The codec of new batches; producer keeps the one that was sent. A batch is also stored as sent if " +
+      "it would outgrow max.message.bytes, holds over 16 MiB of records, or comes from a client that is " +
+      "too old for zstd, and when compression falls five seconds behind or runs short of memory.",
+  ),
+  setting("compression.gzip.level", int(-1, 9), "-1", "The level at which brokers apply gzip. -1 means 6."),
+  withoutEffect("compression.lz4.level", int(1, 17), "9", "Brokers always use the fast mode of lz4."),
+  setting(
+    "compression.zstd.level",
+    int(-131_072, 22),
+    "3",
+    "The level at which brokers apply zstd. Levels above 19 count as 19, which bounds their memory.",
+  ),
+] as const;
+
 const oneFormat = "Batches always have format 2, and are never converted to an older one.";
 
-/** Kafka 4 dropped these, but older topics and tools have them. They are described only where they are set. */
+/** Kafka 4 dropped these, but older topics and tools have them. They are described only if set. */
 const kafka3Settings = [
   withoutEffect("message.format.version", string, null, oneFormat),
   withoutEffect("message.downconversion.enable", boolean, null, oneFormat),
@@ -96,16 +116,7 @@ const topicSettingList = [
     "How many in-sync replicas, including the leader, a write with acks=all requires. A topic with fewer " +
       "replicas requires all of them.",
   ),
-  withoutEffect(
-    "compression.type",
-    choice("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
-    null,
-    "How batches are stored. Only `producer` is supported so far: batches keep the producer's " +
-      "compression.",
-  ),
-  withoutEffect("compression.gzip.level", int(-1, 9), "-1", later),
-  withoutEffect("compression.lz4.level", int(1, 17), "9", later),
-  withoutEffect("compression.zstd.level", int(-131_072, 22), "3", later),
+  ...compressionSettings,
   setting(
     "message.timestamp.type",
     choice("CreateTime", "LogAppendTime"),
@@ -279,13 +290,7 @@ export const topicDefaultSettings = [
       "replicas requires all of them.",
     { kafka: "1", reason: "With 1, a single broker failure can lose acknowledged records." },
   ),
-  withoutEffect(
-    "compression.type",
-    choice("producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"),
-    "producer",
-    "How batches are stored. Only `producer` is supported so far: batches keep the producer's " +
-      "compression.",
-  ),
+  ...compressionSettings,
   setting(
     "log.message.timestamp.type",
     choice("CreateTime", "LogAppendTime"),
@@ -349,7 +354,7 @@ export const topicSynonyms: Readonly<Record<string, Readonly<Record<string, numb
   "index.interval.bytes": { "log.index.interval.bytes": 1 },
   "max.message.bytes": { "message.max.bytes": 1 },
   "min.insync.replicas": { "min.insync.replicas": 1 },
-  "compression.type": { "compression.type": 1 },
+  ...Object.fromEntries(compressionSettings.map(({ name }) => [name, { [name]: 1 }])),
   "message.timestamp.type": { "log.message.timestamp.type": 1 },
   "message.timestamp.before.max.ms": { "log.message.timestamp.before.max.ms": 1 },
   "message.timestamp.after.max.ms": { "log.message.timestamp.after.max.ms": 1 },

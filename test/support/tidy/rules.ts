@@ -141,6 +141,7 @@ export const bindsRealEnv = [
   "services/peer/tls.ts",
   // A separate thread with its own disk and codecs.
   "services/cleaning/thread-main.ts",
+  "services/compression/thread-main.ts",
   // Only the codecs and hashes: they are deterministic, so the simulation uses the real ones.
   "base/virtual/world.ts",
   // Only the HTTP server and the requests to other nodes.
