@@ -7,6 +7,7 @@
 import type { DiskFaults } from "../../base/virtual/disk-mount.ts";
 import type { NetworkSettings } from "../../base/virtual/network-ends.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
+import { regressionSeeds } from "./regression-seeds.ts";
 import { securitySettings } from "./secure-listener.ts";
 import {
   type Aim,
@@ -158,6 +159,7 @@ function commonPlanOf(seed: string): Plan {
       ),
       "log.cleaner.enable": String(compaction !== null || transactions?.isCompacted === true),
       ...compaction?.settings,
+      ...compressionSettingsOf(seed),
       ...(aim === "absences" ? expirySettings : {}),
       ...(aim === "security" ? securitySettings(seed) : {}),
       ...(aim === "outages" ? outageSettings : {}),
@@ -195,6 +197,13 @@ function commonPlanOf(seed: string): Plan {
     faultsForMs: aim === "outages" ? 6_000 : 12_000,
     load: loadOf(aim, random),
   };
+}
+
+/** Known seeds keep the timing and the batch sizes with which they found their bugs. */
+function compressionSettingsOf(seed: string): Record<string, string> {
+  const random = new SeededRandom(seed).fork("topic compression");
+  if (regressionSeeds.includes(seed) || !random.chance(0.15)) return {};
+  return { "compression.type": random.pick(["uncompressed", "gzip", "snappy", "lz4", "zstd"]) };
 }
 
 const outageSettings: Readonly<Record<string, string>> = {
