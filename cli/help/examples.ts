@@ -114,6 +114,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "streams describe": ["ottla streams describe word-count"],
   "streams top": ["ottla streams top word-count --every 5"],
   "streams skip": ["ottla streams skip word-count --topic lines --partition 0 --offset 17 --execute"],
+  "streams adopt": ["ottla streams adopt word-count --execute"],
   "streams reset": [
     "ottla streams reset word-count --state ottla-state --execute",
     "ottla streams reset word-count --from-time 2026-01-31T12:00:00Z --execute",

@@ -1,4 +1,4 @@
-// `ottla streams describe | top | skip | reset`: inspects, repairs and resets Streams applications.
+// `ottla streams describe | top | skip | adopt | reset`: inspects, repairs and resets Streams applications.
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
@@ -42,6 +42,10 @@ export function addStreamsCommands(program: Command): void {
     .requiredOption("--partition <n>", "the partition of the record", wholeNumber(0))
     .option("--offset <n>", "skip the record only if it has this offset", wholeNumber(0))
     .action(skip);
+  withExecute(streams.command("adopt"))
+    .argument("<application>", "the application id; stop all its instances first")
+    .description("continue with the state in topics that were copied from another cluster")
+    .action(adopt);
   withExecute(streams.command("reset"))
     .argument("<application>", "the application id; stop all its instances first")
     .description("start from scratch: delete the internal topics, the state and the committed offsets")
@@ -180,6 +184,24 @@ async function skip(application: string, options: SkipOptions): Promise<void> {
       table(["topic", "partition", execute ? "skipped" : "skip", "time"], [[topic, partition, offset, time]]),
     );
     if (!execute) progress(notExecuted);
+  });
+}
+
+async function adopt(application: string, options: ExecuteOptions): Promise<void> {
+  const execute = isExecuted(options);
+  const { realClientEnv } = await import("../../base/real/client-env.ts");
+  const { adoptTopics, planAdoption } = await import("../../streams/inspect/adopt.ts");
+  await withAdmin(options, async (admin) => {
+    const access = { env: realClientEnv(), admin, connection: connectionOf(options) };
+    const plan = await planAdoption(access, application);
+    if (execute) await adoptTopics(access, plan);
+    const { topics, warnings } = plan;
+    if (options.json) return printJson({ application, topics, warnings, executed: execute });
+    if (topics.length === 0) return print(`${visible(application)} has nothing to adopt`);
+    const rows = topics.map((name) => [execute ? "adopted the topic" : "adopt the topic", name]);
+    print(table(["what", "name"], rows));
+    for (const warning of warnings) progress(warning);
+    progress(execute ? "the next start restores the stores from their changelogs" : notExecuted);
   });
 }
 

@@ -5,9 +5,17 @@ import { hasBrokerCode, hasClientCode } from "../../client/core.ts";
 import type { AdminClient } from "../../client/shells.ts";
 import { isApplicationId } from "../dsl/definition.ts";
 import { StreamsError } from "../errors.ts";
-import { type ManifestEntry, manifestName, resetKey, startKey, type TopicEnd } from "../plan/manifest.ts";
+import {
+  adoptKey,
+  type ManifestEntry,
+  manifestName,
+  resetKey,
+  startKey,
+  type TopicEnd,
+} from "../plan/manifest.ts";
 import { changelogName } from "../plan/plan.ts";
 import { readPositions } from "../runtime/commit/position-log.ts";
+import { isMoved, withCurrentIds } from "../runtime/topics/moved-topics.ts";
 import {
   type ClusterAccess,
   checkVisible,
@@ -16,6 +24,8 @@ import {
   isRecorded,
   listTopics,
   readTraces,
+  type TopicListings,
+  type Traces,
   writeManifest,
 } from "../runtime/topics/topic-owners.ts";
 import type { StateDisks } from "../state/state-disk.ts";
@@ -91,7 +101,7 @@ export async function planApplicationReset(
 ): Promise<ResetPlan> {
   await checkStopped(access.admin, application);
   const listed = await listTopics(access.admin);
-  const traces = await readTraces(access, application, listed);
+  const traces = await readOwnTraces(access, application, listed);
   const recorded = traces.manifest.topics;
   // A hidden changelog would survive the reset, and the input would be processed again on top of its state.
   const unlisted = [manifestName(application), ...recorded.keys()].filter((name) => !listed.has(name));
@@ -159,6 +169,17 @@ export async function planApplicationReset(
   };
 }
 
+/** Copies of the application's topics are its own too, whether or not it could adopt them. */
+async function readOwnTraces(
+  access: ClusterAccess,
+  application: string,
+  topics: TopicListings,
+): Promise<Traces> {
+  const traces = await readTraces(access, application, topics);
+  if (!(await isMoved(access.admin, traces.manifest, topics))) return traces;
+  return { ...traces, manifest: withCurrentIds(traces.manifest, topics) };
+}
+
 export async function checkStopped(admin: AdminClient, application: string): Promise<void> {
   const groups = await admin.describeGroups([application]).catch((error: unknown) => {
     if (hasBrokerCode(error, "GROUP_ID_NOT_FOUND")) return [];
@@ -202,7 +223,7 @@ export async function resetApplication(
   await writeManifest(
     access,
     application,
-    [...obsolete, resetKey].map((key) => [key, null]),
+    [...obsolete, adoptKey, resetKey].map((key) => [key, null]),
   );
 }
 

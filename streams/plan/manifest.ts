@@ -3,6 +3,7 @@
 //
 //     key: name of a topic    value: a ManifestEntry as JSON
 //     key: "reset"            value: {}, while a reset is in progress
+//     key: "adopt"            value: {}, while the ids of copied topics are being replaced
 //     key: "start"            value: a ResetStart, from a reset until all inputs have offsets; its time stays
 //     key: "feedback"         value: a Feedback, if the version that started last has any
 import type { Windows } from "../operators/windows.ts";
@@ -71,11 +72,13 @@ export interface ResetStart {
 export interface Manifest {
   readonly topics: ReadonlyMap<string, ManifestEntry>;
   readonly isResetting: boolean;
+  readonly isAdopting: boolean;
   readonly start: ResetStart | null;
   readonly feedback: Feedback;
 }
 
 export const resetKey = "reset";
+export const adoptKey = "adopt";
 export const startKey = "start";
 export const feedbackKey = "feedback";
 const suffix = "-ottla-manifest";
@@ -104,7 +107,7 @@ export function decodeManifest(records: ReadonlyMap<string, string>): Manifest {
       // Another program wrote this value.
     }
   }
-  return { topics, isResetting: records.has(resetKey), start, feedback };
+  return { topics, isResetting: records.has(resetKey), isAdopting: records.has(adoptKey), start, feedback };
 }
 
 export function layoutOf(

@@ -214,7 +214,7 @@ function unknownStartError(application: string, { topic, partition, text }: Unkn
 }
 
 /** True if a committed record lies between the offsets. `end` must be stable. */
-async function hasCommitted(
+export async function hasCommitted(
   access: ClusterAccess,
   { topic, partition }: TopicPartition,
   first: number,

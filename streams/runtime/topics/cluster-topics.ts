@@ -31,7 +31,6 @@ import type { TopicLimits } from "./record-limits.ts";
 import {
   type CheckAccess,
   checkTopics,
-  hasRecords,
   hasRun,
   readConfigs,
   sourceTopicsOf,
@@ -39,7 +38,7 @@ import {
   type TopicCheck,
   warningsFor,
 } from "./topic-checks.ts";
-import { createManifest, isRefusal, type TopicListings, writeManifest } from "./topic-owners.ts";
+import { createManifest, hasRecords, isRefusal, type TopicListings, writeManifest } from "./topic-owners.ts";
 
 export interface TopicDeps extends CheckAccess {
   readonly app: StreamsDefinition;

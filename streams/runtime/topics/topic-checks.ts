@@ -19,10 +19,12 @@ import { type Position, positionsName, shortId } from "../../plan/positions.ts";
 import { isCompacted, retentionWarning, type TopicConfigs } from "../../plan/topic-configs.ts";
 import type { AppSchemas } from "../../schemas/app-schemas.ts";
 import { readPositions } from "../commit/position-log.ts";
+import { isMoved, movedError } from "./moved-topics.ts";
 import {
   type ClusterAccess,
   checkVisible,
   claims,
+  hasRecords,
   isDeleted,
   isRecorded,
   isUnrecorded,
@@ -77,11 +79,9 @@ export async function checkTopics(
     const text = `${app.id} writes to ${name}, which the cluster does not have`;
     problems.push(new StreamsError("WRONG_TOPIC", `${text}; create it with: ottla topic create ${name}`));
   }
-  if (traces.manifest.isResetting) {
-    const text = `${app.id} is being reset, or its reset was interrupted`;
-    const command = resetCommand(app.id, traces.manifest.start?.fromMs);
-    problems.push(new StreamsError("STATE_UNUSABLE", `${text}; finish it with: ${command}`));
-  } else if (plan !== null) {
+  if (traces.manifest.isResetting) problems.push(resettingError(traces));
+  else if (await isMoved(access.admin, traces.manifest, topics)) problems.push(movedError(app.id));
+  else if (plan !== null) {
     const unlisted = plan.internalTopics.map(({ name }) => name).filter((name) => !topics.has(name));
     await checkVisible(
       access.admin,
@@ -133,6 +133,12 @@ async function refreshIfStale(
 function resetCommand(application: string, fromMs: number | null = null): string {
   const from = fromMs === null ? "" : ` --from-time ${new Date(fromMs).toISOString()}`;
   return `ottla streams reset ${application}${from} --execute`;
+}
+
+export function resettingError({ application, manifest }: Traces): StreamsError {
+  const text = `${application} is being reset, or its reset was interrupted`;
+  const command = resetCommand(application, manifest.start?.fromMs);
+  return new StreamsError("STATE_UNUSABLE", `${text}; finish it with: ${command}`);
 }
 
 function remedyFor(application: string, { store, aggregated = [] }: InternalTopic): string {
@@ -323,10 +329,6 @@ async function findCollisions(
     collisions.set(topic.name, new StreamsError("WRONG_TOPIC", `${text}; ${advice}`));
   }
   return collisions;
-}
-
-export async function hasRecords(admin: AdminClient, topic: string): Promise<boolean> {
-  return (await admin.listOffsets({ topic, at: "latest" })).some(({ offset }) => offset > 0);
 }
 
 /** Leaves out missing topics, and those whose configuration is denied, which it adds to `denied`. */

@@ -41,6 +41,10 @@ export async function listTopics(admin: AdminClient): Promise<TopicListings> {
   return new Map((await admin.listTopics({ internal: true })).map((topic) => [topic.name, topic]));
 }
 
+export async function hasRecords(admin: AdminClient, topic: string): Promise<boolean> {
+  return (await admin.listOffsets({ topic, at: "latest" })).some(({ offset }) => offset > 0);
+}
+
 /** Rejects if a topic is denied. The list of topics omits those, so call this before treating one as gone. */
 export async function checkVisible(admin: AdminClient, names: readonly string[]): Promise<void> {
   for (const name of names) {

@@ -67,6 +67,7 @@ export async function setUp(partitions = 1) {
       .toBe(true);
 
   return {
+    cluster,
     bootstrap,
     admin,
     folder,

@@ -1,0 +1,53 @@
+// shell: tells an application whose topics were copied from another cluster from one whose topics were
+// deleted and created again. In both cases they have other ids than the manifest records.
+import { hasClientCode } from "../../../client/core.ts";
+import type { AdminClient } from "../../../client/shells.ts";
+import { StreamsError } from "../../errors.ts";
+import type { Manifest } from "../../plan/manifest.ts";
+import { hasRecords, isRefusal, type TopicListings } from "./topic-owners.ts";
+
+/** The ids of the topics that this one is a mirror of. Empty for a copy that another tool has made. */
+export async function readOrigins(admin: AdminClient, topic: string): Promise<string[]> {
+  const [described] = await admin.describeConfigs([{ type: "topic", name: topic }]);
+  const pairs = described!.configs.find(({ name }) => name === "ottla.mirror.origins")?.value;
+  return pairs ? pairs.split(",").map((pair) => pair.slice(pair.lastIndexOf(":") + 1)) : [];
+}
+
+/** True until the application has adopted the copies. Sends no request if all ids are as recorded. */
+export async function isMoved(
+  admin: AdminClient,
+  manifest: Manifest,
+  topics: TopicListings,
+): Promise<boolean> {
+  if (manifest.isAdopting) return true;
+  const internal = [...manifest.topics].map(([topic, { topicId }]) => ({ topic, topicId }));
+  const recorded = [...internal, ...(manifest.start?.ends ?? [])].filter(({ topic }) => topics.has(topic));
+  const changed = recorded.filter(({ topic, topicId }) => topics.get(topic)!.topicId !== topicId);
+  for (const { topic, topicId } of changed) {
+    const origins = await readOrigins(admin, topic).catch((error: unknown): string[] | null => {
+      if (hasClientCode(error, "UNKNOWN_TOPIC")) return null;
+      if (isRefusal(error)) return [];
+      throw error;
+    });
+    if (origins === null) continue;
+    if (origins.includes(topicId)) return true;
+    // An instance records the id of an internal topic before it writes there.
+    const mayBeCopy = changed.length === recorded.length && manifest.topics.has(topic);
+    if (mayBeCopy && (await hasRecords(admin, topic))) return true;
+  }
+  return false;
+}
+
+/** The manifest with the ids that its internal topics have in this cluster. */
+export function withCurrentIds(manifest: Manifest, topics: TopicListings): Manifest {
+  const entries = [...manifest.topics].map(
+    ([name, entry]) => [name, { ...entry, topicId: (topics.get(name) ?? entry).topicId }] as const,
+  );
+  return { ...manifest, topics: new Map(entries) };
+}
+
+export function movedError(application: string): StreamsError {
+  const text = `the topics of ${application} were copied from another cluster`;
+  const command = `ottla streams adopt ${application} --execute`;
+  return new StreamsError("STATE_UNUSABLE", `${text}; continue with their state with: ${command}`);
+}
