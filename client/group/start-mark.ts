@@ -57,6 +57,15 @@ export function readMark(metadata: string): StartMark | null {
   return entries.length === 0 ? null : { cluster, pattern, topics, entries };
 }
 
+/**
+ * The metadata for an offset that is copied to this cluster. A mark that returns to the cluster in which it
+ * was written must not name it: the topic may have been deleted there and copied back, with another id.
+ */
+export function metadataForCopy(metadata: string, clusterId: string): string {
+  const mark = readMark(metadata);
+  return mark?.cluster === markHash(clusterId) ? writeMark({ ...mark, cluster: "" }) : metadata;
+}
+
 export function areDifferentIds(one: string, other: string): boolean {
   return one !== "" && other !== "" && one !== other;
 }
