@@ -47,6 +47,10 @@ export const limits = {
   requestTopicsMax: 25_000,
   /** Topics, resources or other entries that one request can change. */
   requestChangesMax: 20_000,
+  /** Mirrors keep a note in the metadata for each ACL that they have created. */
+  mirrorNotesMax: 200_000,
+  /** Characters of a mirror's note, or of its entry for one topic. */
+  mirrorEntryLengthMax: 32_000,
   /** Repeated items that each get a result. A request with more gets one result per distinct item. */
   requestRepeatsMax: 10,
   /** The results of a request that is served in slices, in bytes. */

@@ -223,7 +223,9 @@ export class BrokerServer implements MetadataFollower {
     const every = (intervalMs: number, visit: (partition: Partition) => void): LeaderRounds =>
       new LeaderRounds({ clock: env.clock, intervalMs, partitions: () => this.replicas.partitions(), visit });
     return [
-      every(config.retentionCheckIntervalMs, ({ id, leaderRole }) => {
+      every(config.retentionCheckIntervalMs, (partition) => {
+        partition.abortCopiedTransactions();
+        const { id, leaderRole } = partition;
         const { deletes, ...limits } = this.#topicConfigs.retention(id.topicName);
         if (deletes && (limits.retentionMs >= 0 || limits.retentionBytes >= 0))
           leaderRole?.enforceRetention(limits);

@@ -80,6 +80,7 @@ const kinds: Readonly<Record<number, ResourceKind>> = {
         "ListPartitionReassignments",
         "DescribeQuorum",
         "DescribeAcls",
+        "DescribeMirrors",
         "DescribeUserScramCredentials",
       ],
       ALTER: [
@@ -91,6 +92,8 @@ const kinds: Readonly<Record<number, ResourceKind>> = {
         "RemoveRaftVoter",
         "CreateAcls",
         "DeleteAcls",
+        "AlterMirrors",
+        "MirrorAppend",
         "AlterUserScramCredentials",
         "WriteTxnMarkers",
       ],

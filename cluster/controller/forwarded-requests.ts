@@ -15,6 +15,7 @@ import { decideUnregisterBroker } from "./brokers.ts";
 import { decideAlterConfigs, decideIncrementalAlterConfigs } from "./configs.ts";
 import { decideElectLeaders } from "./elections.ts";
 import type { LogEnds } from "./log-ends.ts";
+import { decideAlterMirrors, isCreation } from "./mirrors.ts";
 import type { MutationQuota } from "./mutation-quotas.ts";
 import { decideAlterQuotas } from "./quotas.ts";
 import { decideAlterPartitionReassignments } from "./reassignments.ts";
@@ -80,22 +81,39 @@ function topicIdOf(
   }
 }
 
+function* topicIdsOf(
+  context: ForwardContext,
+  image: MetadataImage,
+  requestId: string,
+  count: number,
+): Steps<Uuid[]> {
+  const topicIds: Uuid[] = [];
+  for (let index = 0; index < count; index++) {
+    topicIds.push(topicIdOf(context, image, requestId, index));
+    yield;
+  }
+  return topicIds;
+}
+
 const byApiKey: ReadonlyMap<number, Prepare> = new Map([
   prepareWith(apis.CreateTopics, (request, context, requestId) => {
     const { settings, random, mutationQuota } = context;
     const seed = random.uint32();
     return function* (image) {
-      const topicIds: Uuid[] = [];
-      for (const index of request.topics.keys()) {
-        topicIds.push(topicIdOf(context, image, requestId, index));
-        yield;
-      }
+      const topicIds = yield* topicIdsOf(context, image, requestId, request.topics.length);
       return yield* decideCreateTopics(image, request, {
         settings,
         topicIds,
         seed,
         mutations: mutationQuota(image),
       });
+    };
+  }),
+  prepareWith(apis.AlterMirrors, (request, context, requestId) => {
+    const seed = context.random.uint32();
+    return function* (image) {
+      const topicIds = yield* topicIdsOf(context, image, requestId, request.topics.filter(isCreation).length);
+      return yield* decideAlterMirrors(image, request, { settings: context.settings, topicIds, seed });
     };
   }),
   prepareWith(apis.CreatePartitions, (request, { settings, random, mutationQuota }) => {

@@ -19,6 +19,7 @@ import type {
   DeleteTopicsRequest,
   DeleteTopicsResponse,
 } from "../../proto/kafka/generated/messages.ts";
+import { isCopy } from "../../proto/mirror.ts";
 import type { Steps } from "../machine/steps.ts";
 import { resourceTypes } from "../metadata/apply.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../metadata/image.ts";
@@ -87,7 +88,7 @@ class Placements {
 type NewTopic = CreateTopicsRequestCreatableTopic;
 type NewTopicResult = CreateTopicsResponseCreatableTopicResult;
 
-interface CreateTopicsContext {
+export interface CreateTopicsContext {
   readonly settings: ControllerSettings;
   /** An id for each topic of the request: unused, unless an earlier attempt has created the topic. */
   readonly topicIds: readonly Uuid[];
@@ -435,7 +436,8 @@ export function decideDeleteTopics(
     const topic = topicByKey(image, key);
     if (isApiError(topic)) return failedDeletion(key, topic);
     const { name, topicId } = topic;
-    if (isRegistryTopic(image, name)) return failedDeletion(key, ownedByRegistry);
+    if (isRegistryTopic(image, name) && !isCopy(image.mirrors.get(topicId)))
+      return failedDeletion(key, ownedByRegistry);
     if (removed.has(topicId)) return failedDeletion(key, duplicateTopic);
     if (!mutations.admit(topic.partitions.length)) return failedDeletion(key, overQuota);
     removed.add(topicId);

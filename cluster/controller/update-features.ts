@@ -132,6 +132,8 @@ function raiseProblem(
 
 function lowerProblem(image: MetadataImage, level: number): ApiError | null {
   const fail = (text: string): ApiError => ({ error: "FEATURE_UPDATE_FAILED", text });
+  if (level < requiredVersion.mirrors && image.mirrors.size + image.mirrorNotes.size > 0)
+    return fail(`${metadataVersionFeature} ${level} has no mirrors, and this cluster has used them`);
   const extra = [...image.brokers.values()].find(({ parentId }) => parentId !== null);
   if (level < requiredVersion.extraBrokers && extra !== undefined) {
     const text =

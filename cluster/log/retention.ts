@@ -1,7 +1,7 @@
 // core: when a log rolls to a new segment, and which old segments retention deletes.
 //
 // Source: Kafka, LogSegment.shouldRoll, LogSegment.largestTimestamp and UnifiedLog.deleteOldSegments.
-import { batch } from "../../proto/batch/header.ts";
+import { batch, batchHeaderBytes } from "../../proto/batch/header.ts";
 import type { LogConfig, RetentionLimits } from "./replica-log.ts";
 
 interface RetainedSegment {
@@ -68,7 +68,7 @@ interface ActiveSegment {
  * Index entries have 32 bits for offsets relative to the segment's base offset. A million is left for the
  * next batches.
  */
-const offsetsPerSegmentMax = 0x7fff_ffff - 1_000_000;
+export const offsetsPerSegmentMax = 0x7fff_ffff - 1_000_000;
 
 const segmentBytesMax = 0x7fff_ffff;
 
@@ -85,6 +85,9 @@ export function mustRoll(
   if (segment.isEmpty) return false;
   const size = segment.size + batches.length;
   if (size > segmentBytesMax || segment.end - segment.baseOffset > offsetsPerSegmentMax) return true;
+  // The batches of a mirror or a leader may come after a long gap.
+  for (let at = 0; at < batches.length; at += Math.max(batchHeaderBytes, batch.byteLength(batches, at)))
+    if (batch.lastOffset(batches, at) - segment.baseOffset > 0x7fff_ffff) return true;
   if (hasUnsyncedTruncation) return false;
   // Uses record time and not the clock, so that all replicas roll at the same offsets.
   const isOld =

@@ -5,13 +5,15 @@
 // the log is wrong, so it fails an assertion.
 import { assert, unreachable } from "../../base/assert.ts";
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
-import type {
-  BrokerImage,
-  ConfigKey,
-  MetadataDelta,
-  MetadataImage,
-  PartitionImage,
-  TopicImage,
+import { decodedMirror, type TopicMirror } from "../../proto/mirror.ts";
+import {
+  type BrokerImage,
+  type ConfigKey,
+  isSameRole,
+  type MetadataDelta,
+  type MetadataImage,
+  type PartitionImage,
+  type TopicImage,
 } from "./image.ts";
 import { preReleaseVersions } from "./metadata-version.ts";
 import type {
@@ -99,6 +101,12 @@ export function applyRecord(draft: ImageDraft, record: MetadataRecord, offset: n
     case "RemoveUserScramCredential":
     case "ClientQuota":
       draft.security.apply(record);
+      return;
+    case "TopicMirror":
+      draft.setMirror(record.topicId, decodedMirror(record.mirror) ?? undefined);
+      return;
+    case "MirrorNote":
+      draft.setMirrorNote(record.key, record.value);
       return;
     case "NoOp":
       return;
@@ -209,6 +217,8 @@ export class ImageDraft {
   #removedTopicIds: Set<Uuid> | null = null;
   #configs: Map<ConfigKey, ReadonlyMap<string, string>> | null = null;
   #features: Map<string, number> | null = null;
+  #mirrors: Map<Uuid, TopicMirror> | null = null;
+  #mirrorNotes: Map<string, string> | null = null;
   #nextProducerId: number;
   /** Partition lists that this draft has copied already. */
   readonly #partitions = new Map<Uuid, PartitionImage[]>();
@@ -250,6 +260,7 @@ export class ImageDraft {
   removeTopic(topicId: Uuid): void {
     const topic = this.#topic(topicId);
     assert(topic !== undefined, `a record removes topic ${topicId}, which does not exist`);
+    if ((this.#mirrors ?? this.#base.mirrors).has(topicId)) this.setMirror(topicId, undefined);
     this.#topics ??= new Map(this.#base.topics);
     this.#topics.delete(topicId);
     this.#topicIdsByName ??= new Map(this.#base.topicIdsByName);
@@ -290,6 +301,21 @@ export class ImageDraft {
     this.#setConfigs(key, values);
   }
 
+  setMirror(topicId: Uuid, mirror: TopicMirror | undefined): void {
+    const topic = this.#topic(topicId);
+    assert(topic !== undefined, `a record mirrors topic ${topicId}, which does not exist`);
+    this.#mirrors ??= new Map(this.#base.mirrors);
+    if (!isSameRole(this.#mirrors.get(topicId), mirror)) this.#changedConfigs.add(`topic:${topic.name}`);
+    if (mirror === undefined) this.#mirrors.delete(topicId);
+    else this.#mirrors.set(topicId, mirror);
+  }
+
+  setMirrorNote(key: string, value: string | null): void {
+    this.#mirrorNotes ??= new Map(this.#base.mirrorNotes);
+    if (value === null) this.#mirrorNotes.delete(key);
+    else this.#mirrorNotes.set(key, value);
+  }
+
   setFeature(name: string, level: number): void {
     this.#features ??= new Map(this.#base.features);
     if (level === 0) this.#features.delete(name);
@@ -312,6 +338,8 @@ export class ImageDraft {
       configs: this.#configs ?? base.configs,
       nextProducerId: this.#nextProducerId,
       features: this.#features ?? base.features,
+      mirrors: this.#mirrors ?? base.mirrors,
+      mirrorNotes: this.#mirrorNotes ?? base.mirrorNotes,
       ...this.security.finish(),
     };
     const delta: MetadataDelta = {

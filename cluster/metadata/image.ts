@@ -2,6 +2,7 @@
 // the difference between two images. An image is immutable; a change makes a new one that shares what stayed
 // the same. Leaders, ISRs and configs are read from here only.
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
+import type { TopicMirror } from "../../proto/mirror.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import type { Quota } from "../../proto/security/quota.ts";
 import type { ScramCredential, ScramMechanism } from "../../proto/security/scram-credential.ts";
@@ -91,6 +92,10 @@ export interface MetadataImage {
   readonly scramUsers: ReadonlyMap<string, ReadonlyMap<ScramMechanism, ScramCredential>>;
   /** By `quotaEntityKey`. A quota has at least one limit. */
   readonly quotas: ReadonlyMap<string, Quota>;
+  /** By topic id. A change of state counts as a change of the topic's configs. */
+  readonly mirrors: ReadonlyMap<Uuid, TopicMirror>;
+  /** What mirror processes store apart from their topics: their reports, and the ACLs that they created. */
+  readonly mirrorNotes: ReadonlyMap<string, string>;
 }
 
 /**
@@ -118,6 +123,8 @@ export const emptyImage: MetadataImage = {
   acls: new Map(),
   scramUsers: new Map(),
   quotas: new Map(),
+  mirrors: new Map(),
+  mirrorNotes: new Map(),
 };
 
 // ---- Queries ----
@@ -125,6 +132,10 @@ export const emptyImage: MetadataImage = {
 export function findTopic(image: MetadataImage, name: string): TopicImage | undefined {
   const topicId = image.topicIdsByName.get(name);
   return topicId === undefined ? undefined : image.topics.get(topicId);
+}
+
+export function findMirror(image: MetadataImage, name: string): TopicMirror | undefined {
+  return image.mirrors.get(image.topicIdsByName.get(name) ?? zeroUuid);
 }
 
 export function findPartition(
@@ -200,12 +211,15 @@ export function deltaBetween(before: MetadataImage, after: MetadataImage): Metad
   const removedTopics = new Map<Uuid, TopicImage>();
   for (const topic of before.topics.values())
     if (!after.topics.has(topic.topicId)) removedTopics.set(topic.topicId, topic);
-  return {
-    brokers: changedKeys(before.brokers, after.brokers),
-    partitions,
-    removedTopics,
-    configs: changedKeys(before.configs, after.configs),
-  };
+  const configs = changedKeys(before.configs, after.configs);
+  for (const { topicId, name } of after.topics.values())
+    if (!isSameRole(before.mirrors.get(topicId), after.mirrors.get(topicId))) configs.add(`topic:${name}`);
+  return { brokers: changedKeys(before.brokers, after.brokers), partitions, removedTopics, configs };
+}
+
+/** True if the two differ only in what a mirror process reports, which does not concern the replicas. */
+export function isSameRole(one: TopicMirror | undefined, other: TopicMirror | undefined): boolean {
+  return one?.state === other?.state && one?.sourceClusterId === other?.sourceClusterId;
 }
 
 function changedPartitions(before: TopicImage | undefined, after: TopicImage): Set<number> {

@@ -110,6 +110,8 @@ function* imageRecords(image: MetadataImage): Generator<NewRecord> {
   }
   yield { type: "ProducerIds", brokerId: -1, brokerEpoch: -1, nextProducerId: image.nextProducerId };
   yield* securityRecords(image);
+  for (const [topicId, mirror] of sorted(image.mirrors)) yield { type: "TopicMirror", topicId, mirror };
+  for (const [key, value] of sorted(image.mirrorNotes)) yield { type: "MirrorNote", key, value };
 }
 
 function recordOf(partition: PartitionImage): NewRecord {

@@ -9,6 +9,7 @@
 //   4  security: records for ACLs, SCRAM users and quotas
 //   5  several brokers on a node: registrations name the node, and controllers keep replicas apart;
 //      the sync journal, whose records an older release would not restore after a power cut
+//   6  mirrors: their records, and topics that refuse producers
 //
 // Sources: KIP-584 (features), KIP-778 (upgrades of KRaft)
 import type { MetadataImage, MetadataVersionRange } from "./image.ts";
@@ -19,7 +20,7 @@ export const metadataVersionFeature = "metadata.version";
 /**
  * Levels that this release knows. A new level gets the next number, and at least two later releases know it.
  */
-export const knownVersions: MetadataVersionRange = { min: 1, max: 5 };
+export const knownVersions: MetadataVersionRange = { min: 1, max: 6 };
 
 /** The level that each feature needs. */
 export const requiredVersion = {
@@ -28,6 +29,7 @@ export const requiredVersion = {
   security: 4,
   extraBrokers: 5,
   syncJournal: 5,
+  mirrors: 6,
 } as const;
 
 /**

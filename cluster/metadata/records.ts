@@ -11,8 +11,9 @@ import type { Uuid } from "../../base/uuid.ts";
 import { BrokerError, ProtocolError } from "../../proto/errors.ts";
 import { readMessage, writeMessage } from "../../proto/kafka/codec.ts";
 import { Reader } from "../../proto/kafka/reader.ts";
-import { field, type Input, list, type MessageSchema, message } from "../../proto/kafka/schema.ts";
+import { field, type Input, list, type MessageSchema, message, struct } from "../../proto/kafka/schema.ts";
 import { joinChunks, Writer } from "../../proto/kafka/writer.ts";
+import { type EncodedMirror, topicMirrorFields } from "../../proto/mirror.ts";
 import type { AclFields, EntityPart } from "../../proto/security/admin-codes.ts";
 
 interface EndPoint {
@@ -146,6 +147,17 @@ export interface ClientQuotaRecord {
   remove: boolean;
 }
 
+interface TopicMirrorRecord {
+  topicId: Uuid;
+  mirror: EncodedMirror;
+}
+
+interface MirrorNoteRecord {
+  key: string;
+  /** Null removes the note. */
+  value: string | null;
+}
+
 type NoOpRecord = Record<never, never>;
 
 /** Record values by name. */
@@ -168,6 +180,8 @@ interface RecordValues {
   UserScramCredential: UserScramCredentialRecord;
   RemoveUserScramCredential: RemoveUserScramCredentialRecord;
   ClientQuota: ClientQuotaRecord;
+  TopicMirror: TopicMirrorRecord;
+  MirrorNote: MirrorNoteRecord;
 }
 
 type RecordName = keyof RecordValues;
@@ -327,6 +341,16 @@ const clientQuota = message<ClientQuotaRecord>("ClientQuotaRecord", options, [
   field("remove", "bool", "0+"),
 ]);
 
+const topicMirror = message<TopicMirrorRecord>("TopicMirrorRecord", options, [
+  field("topicId", "uuid", "0+"),
+  struct("mirror", "TopicMirror", "0+", topicMirrorFields),
+]);
+
+const mirrorNote = message<MirrorNoteRecord>("MirrorNoteRecord", options, [
+  field("key", "string", "0+"),
+  field("value", "string", "0+; null 0+"),
+]);
+
 interface RecordType<Name extends RecordName = RecordName> {
   readonly id: number;
   readonly name: Name;
@@ -360,6 +384,9 @@ const recordTypes: { readonly [Name in RecordName]: RecordType<Name> } = {
   RemoveAccessControlEntry: recordType(19, "RemoveAccessControlEntry", removeAcl),
   NoOp: recordType(20, "NoOp", noOp),
   RemoveUserScramCredential: recordType(22, "RemoveUserScramCredential", removeCredential),
+  // Kafka has no such records.
+  TopicMirror: recordType(10_000, "TopicMirror", topicMirror),
+  MirrorNote: recordType(10_001, "MirrorNote", mirrorNote),
 };
 
 const frameVersion = 1;

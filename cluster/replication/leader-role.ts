@@ -10,9 +10,10 @@ import { buildEndTransactionMarker } from "../../proto/batch/control.ts";
 import { batch as header } from "../../proto/batch/header.ts";
 import { validateProduced } from "../../proto/batch/validate.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
+import { isCopy, isReadOnly, producerIdShift, readOnlyText } from "../../proto/mirror.ts";
 import type { PullPosition, TransactionEnd } from "../../proto/peer/peer-api.ts";
 import type { FollowerProcess } from "../log/purges.ts";
-import type { ReplicaLog, RetentionLimits } from "../log/replica-log.ts";
+import type { AppendedRange, ReplicaLog, RetentionLimits } from "../log/replica-log.ts";
 import { DelayedProduces } from "./delayed-produces.ts";
 import {
   type CommittedPartition,
@@ -149,15 +150,12 @@ export class LeaderRole {
 
   append(options: AppendOptions): AppendResult {
     const { batch } = options;
-    const { config, context } = this.#host;
-    if (options.acks === -1 && this.state.isBelowMinIsr) {
-      const { isr, minInsyncReplicas } = this.state;
-      const text = `the ISR [${isr}] is smaller than min.insync.replicas=${minInsyncReplicas}`;
-      throw new BrokerError("NOT_ENOUGH_REPLICAS", text);
-    }
+    if (options.acks === -1) this.requireMinIsr();
     if (options.origin !== "internal") {
       this.#validate(batch, options.allowsZstd ?? true);
       const check = this.log.checkSequence(batch, 0, options.followsFailure);
+      // A producer must still learn that a batch was written before the topic became read-only.
+      if (check.kind !== "duplicate") this.#requireWritable();
       if (check.kind === "refuse") throw this.#refusal(check, options.guard !== undefined);
       if (check.kind === "duplicate")
         return this.#appendResult(check.baseOffset, check.lastOffset + 1, check.timestamp, true);
@@ -166,19 +164,45 @@ export class LeaderRole {
         const producerEpoch = header.producerEpoch(batch, 0);
         this.useGuard({ producerId, producerEpoch }, options.guard ?? null, header.baseSequence(batch, 0));
       }
-    }
+    } else if (!header.isControl(batch, 0)) this.#requireWritable();
     const range = this.log.appendAsLeader(batch, { leaderEpoch: this.leaderEpoch });
-    if (config.flushPolicy === "durable") this.#requestSync(options.acks);
+    this.#appended(batch, range, range.end - range.baseOffset, options.acks);
+    return this.#appendResult(range.baseOffset, range.end, header.maxTimestamp(batch, 0), false);
+  }
+
+  /** For a mirror: the batches have their offsets and this leader epoch already. */
+  appendAtOffsets(batches: Uint8Array): void {
+    let records = 0;
+    for (let at = 0; at < batches.length; at += header.byteLength(batches, at))
+      records += Math.max(0, header.recordCount(batches, at));
+    this.#appended(batches, this.log.appendAsFollower(batches), records, -1);
+  }
+
+  requireMinIsr(): void {
+    if (!this.state.isBelowMinIsr) return;
+    const { isr, minInsyncReplicas } = this.state;
+    const text = `the ISR [${isr}] is smaller than min.insync.replicas=${minInsyncReplicas}`;
+    throw new BrokerError("NOT_ENOUGH_REPLICAS", text);
+  }
+
+  #requireWritable(): void {
+    const { config, id } = this.#host;
+    if (isReadOnly(config.mirror))
+      throw new BrokerError("POLICY_VIOLATION", readOnlyText(id.topicName, config.mirror!));
+  }
+
+  #appended(batch: Uint8Array, range: AppendedRange, records: number, acks: AppendOptions["acks"]): void {
+    const { config, context } = this.#host;
+    if (config.flushPolicy === "durable") this.#requestSync(acks);
     const { topicName } = this.#host.id;
     context.metrics.bytesProduced.add(topicName, batch.length);
-    context.metrics.recordsProduced.add(topicName, range.end - range.baseOffset);
+    context.metrics.recordsProduced.add(topicName, records);
     const nowMs = this.#nowMs();
     context.throttle.wrote(batch.length, nowMs);
     this.state.appended(range.end, nowMs, this.log.writtenEnd);
     this.#wakeSenders(batch.length);
     this.#host.scheduleLagCheck();
     this.advanceHighWatermark();
-    return this.#appendResult(range.baseOffset, range.end, header.maxTimestamp(batch, 0), false);
   }
 
   /** The high watermark waits for the sync, but with acks=1 or 0 only a consumer waits for that. */
@@ -245,7 +269,8 @@ export class LeaderRole {
 
   /** Returns where the marker ends. Throws as `append` and `needsMarker` do. */
   appendMarker(end: TransactionEnd): { end: number; leaderEpoch: number } {
-    if (!this.needsMarker(end)) return { end: this.log.end, leaderEpoch: this.leaderEpoch };
+    if (!this.needsMarker(end) || !this.#takesMarker(end))
+      return { end: this.log.end, leaderEpoch: this.leaderEpoch };
     const { codecs, clock } = this.#host.context;
     const { producerId, producerEpoch, coordinatorEpoch, isCommit } = end;
     const timestamp = clock.wallMs();
@@ -258,6 +283,14 @@ export class LeaderRole {
       isCommit,
     });
     return this.append({ batch, acks: -1, origin: "internal" });
+  }
+
+  /** A producer whose write was refused still aborts, but that must not take an offset of a read-only log. */
+  #takesMarker({ producerId }: TransactionEnd): boolean {
+    const { mirror } = this.#host.config;
+    if (!isReadOnly(mirror)) return true;
+    if (isCopy(mirror) && producerId >= producerIdShift) this.#requireWritable();
+    return this.log.producers().some((one) => one.producerId === producerId && one.transactionStart >= 0);
   }
 
   /** Throws if the batch is invalid. Sets its timestamp if the topic uses LogAppendTime. */
@@ -464,7 +497,8 @@ export class LeaderRole {
   // ---- Deletion of records ----
 
   enforceRetention(limits: RetentionLimits): void {
-    if (!this.#isActive) return;
+    // The log start of a copy follows that of its source.
+    if (!this.#isActive || isCopy(this.#host.config.mirror)) return;
     const { highWatermark } = this.state;
     // Followers with full disks cannot copy the rest of a segment until its committed part is deleted.
     const isStuck = highWatermark === this.#highWatermarkAtRetention;

@@ -7,6 +7,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
+import { isCopy } from "../../proto/mirror.ts";
 import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 import { DiskFullError } from "../log/directories/directory-health.ts";
 import type {
@@ -19,6 +20,7 @@ import type {
 import type { PartitionImage } from "../metadata/image.ts";
 import { FollowerRole } from "./follower-role.ts";
 import { type AppendOptions, type AppendResult, LeaderRole } from "./leader-role.ts";
+import { MirrorAppends } from "./mirror-appends.ts";
 import * as reads from "./partition-reads.ts";
 import type { ReplicaContext, RoleHost } from "./replica-context.ts";
 import type { OpenedLog, PartitionConfig, TopicIdPartition } from "./replication-deps.ts";
@@ -187,6 +189,26 @@ export class Partition implements RoleHost {
   appendMarker(end: TransactionEnd): { end: number; leaderEpoch: number } {
     const leader = this.#leaderIn();
     return this.#withStorage(() => leader.appendMarker(end));
+  }
+
+  /** Throws like `append`. */
+  asMirror<T>(run: (mirror: MirrorAppends) => T): T {
+    const leader = this.#leaderIn();
+    return this.#withStorage(() => run(new MirrorAppends(leader, this)));
+  }
+
+  /**
+   * Once a topic is no longer a copy, nobody else can end the transactions of its source. Every leader does
+   * this, so a failover needs no step that could be interrupted. On a full disk, a later call succeeds.
+   */
+  abortCopiedTransactions(): void {
+    const { mirror } = this.#config;
+    if (this.#leader === null || mirror === undefined || isCopy(mirror)) return;
+    try {
+      this.asMirror((appends) => appends.abortOpen());
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+    }
   }
 
   /** The producers that have written recently. Throws NOT_LEADER_OR_FOLLOWER. */
@@ -390,6 +412,7 @@ export class Partition implements RoleHost {
     const event = { ...this.id, leaderEpoch: image.leaderEpoch, end: log.end, highWatermark };
     this.context.onEvent({ kind: "became-leader", ...event });
     this.#leader.advanceHighWatermark();
+    this.abortCopiedTransactions();
     this.changed();
   }
 
@@ -426,6 +449,7 @@ export class Partition implements RoleHost {
   /** Settings changed, or brokers were registered, fenced or unfenced. */
   clusterChanged(): void {
     this.#leader?.clusterChanged();
+    this.abortCopiedTransactions();
   }
 
   /** Ends the role permanently: the replica was removed, or the broker stops. */

@@ -3,6 +3,7 @@
 import type { MemoryBudget } from "../../base/memory-budget.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import type { RecordIntake } from "../../proto/broker-api.ts";
+import type { TopicMirror } from "../../proto/mirror.ts";
 import type { AlterPartitionRequest, AlterPartitionResponse, PeerCaller } from "../../proto/peer/peer-api.ts";
 import type { Tail } from "../log/kept-tails.ts";
 import type { ReplicaLog } from "../log/replica-log.ts";
@@ -35,6 +36,7 @@ export interface PartitionConfig {
   readonly servesFromFollowers?: boolean;
   /** producer.id.expiration.ms; a day by default. */
   readonly producerExpirationMs?: number;
+  readonly mirror?: Pick<TopicMirror, "state" | "sourceClusterId"> | undefined;
 }
 
 export interface OpenedLog {

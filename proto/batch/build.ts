@@ -280,3 +280,16 @@ export class BatchWriter {
     return bytes;
   }
 }
+
+/** Ends a gap. It takes one offset, so that a follower whose log ends anywhere in the gap can append it. */
+export function emptyBatch(codecs: Codecs, offset: number, leaderEpoch: number): Uint8Array {
+  const bytes = new Uint8Array(batchHeaderBytes);
+  batch.setBaseOffset(bytes, 0, offset);
+  writeInt32(bytes, 8, batchHeaderBytes - 12);
+  batch.setLeaderEpoch(bytes, 0, leaderEpoch);
+  bytes[16] = 2;
+  // No timestamps, producer or sequence.
+  bytes.fill(0xff, 27, 57);
+  batch.setCrc(bytes, 0, codecs.crc32c(bytes.subarray(crcCoversFrom)));
+  return bytes;
+}

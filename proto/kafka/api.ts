@@ -23,6 +23,9 @@ export type ApiName = keyof ApiMessages;
 export type RequestOf<Name extends ApiName> = ApiMessages[Name]["request"];
 export type ResponseOf<Name extends ApiName> = ApiMessages[Name]["response"];
 
+/** APIs from this key on are Ottla's own. Brokers name them only to Ottla's client. */
+export const firstPrivateApiKey = 10_000;
+
 /** The versions that brokers name in their ApiVersions response. */
 export interface OfferedVersions extends VersionRange {
   /**

@@ -1,11 +1,12 @@
 // core: the list of all APIs of the Kafka protocol that this release can encode and decode. The ApiVersions
 // response and docs/reference/protocol.md are made from it.
-import type { ApiDefinition, ApiName } from "./api.ts";
+import { type ApiDefinition, type ApiName, firstPrivateApiKey } from "./api.ts";
 import * as cluster from "./apis/cluster.ts";
 import * as configs from "./apis/configs.ts";
 import * as fetch from "./apis/fetch.ts";
 import * as groups from "./apis/groups.ts";
 import * as members from "./apis/members.ts";
+import * as mirror from "./apis/mirror.ts";
 import * as produce from "./apis/produce.ts";
 import * as quorum from "./apis/quorum.ts";
 import * as replicas from "./apis/replicas.ts";
@@ -22,6 +23,7 @@ const definitions = {
   ...fetch,
   ...groups,
   ...members,
+  ...mirror,
   ...produce,
   ...quorum,
   ...replicas,
@@ -54,8 +56,13 @@ export function apiByKey(key: number): ApiDefinition | null {
   return byKey.get(key) ?? null;
 }
 
-/** The entries of an ApiVersions response, by key. */
-export const offeredVersions: readonly { apiKey: number; minVersion: number; maxVersion: number }[] =
+/** The entries of an ApiVersions response to Ottla's client, by key. */
+export const allOfferedVersions: readonly { apiKey: number; minVersion: number; maxVersion: number }[] =
   Object.values<ApiDefinition>(apis).flatMap(({ key: apiKey, offered }) =>
     offered === null ? [] : [{ apiKey, minVersion: offered.min, maxVersion: offered.max }],
   );
+
+/** The entries for other clients, which may fail at a key that they do not know. */
+export const offeredVersions: typeof allOfferedVersions = allOfferedVersions.filter(
+  ({ apiKey }) => apiKey < firstPrivateApiKey,
+);

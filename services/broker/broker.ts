@@ -44,6 +44,7 @@ import {
   handleDescribeTopicPartitions,
   handleMetadata,
 } from "./metadata.ts";
+import { handleAlterMirrors, handleDescribeMirrors, handleMirrorAppend } from "./mirrors.ts";
 import { handleProduce } from "./produce.ts";
 import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from "./security/acls.ts";
 import { handleAlterQuotas, handleDescribeQuotas } from "./security/quotas.ts";
@@ -157,6 +158,10 @@ export function createBroker(deps: BrokerDeps): BrokerApi {
     alterUserScramCredentials: bindWhenCurrent(handleAlterUsers),
     describeClientQuotas: bindWhenCurrent(handleDescribeQuotas),
     alterClientQuotas: bindWhenCurrent(handleAlterQuotas),
+
+    describeMirrors: bindWhenCurrent(handleDescribeMirrors),
+    alterMirrors: bindWhenCurrent(handleAlterMirrors),
+    mirrorAppend: bind(handleMirrorAppend),
 
     findCoordinator: bindWhenCurrent(handleFindCoordinator),
     joinGroup: bind(handleJoinGroup),

@@ -1,14 +1,15 @@
 // shell: requests that read and change the settings of topics and brokers. The active controller makes the
 // changes; the response waits until this broker has applied them.
 
-import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { findMirror, type MetadataImage } from "../../cluster/metadata/image.ts";
 import { registryUrl } from "../../cluster/metadata/schema-registry.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
+import { mirrorSettings } from "../../proto/mirror.ts";
 import { configSource, dynamicNames, type SettingSynonym } from "../config/dynamic-settings.ts";
 import { schemasUrlSetting } from "../config/schema-settings.ts";
-import type { ConfigDefinition } from "../config/setting-types.ts";
+import { type ConfigDefinition, setting, string } from "../config/setting-types.ts";
 import { tlsStatusSetting } from "../config/tls-settings.ts";
 import { topicSettings } from "../config/topic-settings.ts";
 import type { BrokerDeps } from "./deps.ts";
@@ -102,7 +103,7 @@ function describe(deps: BrokerDeps, resource: Resource, request: Request, contex
   try {
     const all =
       resourceType === topicResource
-        ? topicConfigs(deps, resourceName)
+        ? [...topicConfigs(deps, resourceName), ...mirrorConfigs(deps, resourceName)]
         : [...brokerConfigs(deps, resourceType, resourceName), ...registryConfigs(deps, resource, context)];
     // As in Kafka, an empty list asks for all settings, as null does.
     const names = new Set(configurationKeys);
@@ -134,6 +135,21 @@ function topicConfigs(deps: BrokerDeps, topicName: string): Described[] {
   }));
   // Only the settings of Kafka 3 have no default.
   return all.filter(({ synonyms }) => synonyms.length > 0);
+}
+
+/** They count as defaults, because tools copy a topic's own settings into their requests. */
+function mirrorConfigs({ metadata }: BrokerDeps, topicName: string): Described[] {
+  const mirror = findMirror(metadata.image, topicName);
+  if (mirror === undefined) return [];
+  const row = (name: string, text: string, doc: string): Described => ({
+    definition: setting(name, string, null, doc),
+    readOnly: true,
+    synonyms: [{ name, text, source: configSource.default }],
+  });
+  return [
+    row(mirrorSettings.state, mirror.state, "The state that `ottla mirror` has given this topic."),
+    row(mirrorSettings.origins, mirror.origins.join(), "The topics whose offsets this one shares."),
+  ];
 }
 
 function brokerConfigs(deps: BrokerDeps, resourceType: number, resourceName: string): Described[] {

@@ -62,6 +62,11 @@ export type ClientPartition = Pick<
   | "lowWatermark"
   | "guardTransaction"
   | "producers"
+  | "asMirror"
+  | "config"
+  | "logStartOffset"
+  | "logEndOffset"
+  | "highWatermark"
 >;
 
 interface ReplicasPort {

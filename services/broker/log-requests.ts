@@ -9,6 +9,7 @@ import { isRegistryTopic, registryOwnsTopic } from "../../cluster/metadata/schem
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
+import { isCopy, readOnlyText } from "../../proto/mirror.ts";
 import type { BrokerDeps, ClientPartition, LogDirState } from "./deps.ts";
 import {
   expectedError,
@@ -227,6 +228,8 @@ async function deleteRecords(
     const replica = requireReplica(deps, requirePartition(topic, partitionIndex));
     if (isRegistryTopic(deps.metadata.image, name))
       throw new BrokerError("POLICY_VIOLATION", registryOwnsTopic);
+    const mirror = deps.metadata.image.mirrors.get(topic.topicId);
+    if (isCopy(mirror)) throw new BrokerError("POLICY_VIOLATION", readOnlyText(name, mirror!));
     if (!deps.topicConfigs.retention(name).deletes) {
       const text = `delete records of ${name}-${partitionIndex}: its cleanup.policy does not contain delete`;
       throw new BrokerError("POLICY_VIOLATION", text);

@@ -17,7 +17,12 @@ import {
 } from "../../cluster/metadata/metadata-version.ts";
 import type { RequestContext, Rights } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
-import { offeredVersions, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
+import {
+  allOfferedVersions,
+  offeredVersions,
+  type RequestOf,
+  type ResponseOf,
+} from "../../proto/kafka/apis.ts";
 import { aclOperationCodes, type ResourceType } from "../../proto/security/acl.ts";
 import { operationsByResourceType } from "../../proto/security/authorizer.ts";
 import type { BrokerDeps } from "./deps.ts";
@@ -279,7 +284,7 @@ export function handleApiVersions(
   const isRefused = options.apiVersion >= firstVersionWithSoftware && !isNamed;
   return {
     errorCode: isRefused ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE,
-    apiKeys: isRefused ? [] : [...offeredVersions],
+    apiKeys: isRefused ? [] : [...(name === "ottla" ? allOfferedVersions : offeredVersions)],
     throttleTimeMs: 0,
     ...(isRefused ? noFeatures : featuresOf(options.image, options.apiVersion)),
     zkMigrationReady: false,

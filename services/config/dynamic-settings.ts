@@ -14,7 +14,7 @@ import type {
 import type { CompactionPolicy } from "../../cluster/log/cleaning/cleanable.ts";
 import type { ReserveUser } from "../../cluster/log/directories/disk-reserve.ts";
 import type { LogConfig } from "../../cluster/log/replica-log.ts";
-import type { MetadataImage } from "../../cluster/metadata/image.ts";
+import { findMirror, type MetadataImage } from "../../cluster/metadata/image.ts";
 import { isInternalTopic, offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
 import { metadataVersionOf, requiredVersion } from "../../cluster/metadata/metadata-version.ts";
 import {
@@ -176,6 +176,7 @@ export class TopicConfigs {
       validation,
       producerExpirationMs: this.#config.producerExpirationMs,
       servesFromFollowers: this.#config.values.get("replica.selector.class") === rackAwareSelector,
+      mirror: findMirror(this.#image(), topicName),
     };
   }
 

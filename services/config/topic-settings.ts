@@ -232,6 +232,13 @@ export function topicSettingWithoutEffect(name: string, value: string): string |
   return whyWithoutEffect(definition, value, definition.defaultText ?? ofBroker?.defaultText);
 }
 
+/** Returns why a mirror leaves this setting of its source behind, or null. */
+export function whyNotCopied(name: string, value: string): string | null {
+  const definition = topicSettings.get(name);
+  if (definition === undefined) return "Ottla has no such setting";
+  return definition.effect ? topicSettingProblem(name, value) : "it has no effect in Ottla";
+}
+
 /** The settings of brokers that give the defaults of topics. */
 export const topicDefaultSettings = [
   setting(

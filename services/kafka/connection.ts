@@ -66,7 +66,8 @@ export interface ConnectionContext {
 }
 
 /** Once started, these requests are in a log or refused, so the next one of the same API need not wait. */
-const appendingApis: readonly number[] = [apis.Produce.key, apis.OffsetCommit.key];
+const appendingApis: readonly number[] = [apis.Produce.key, apis.OffsetCommit.key, apis.MirrorAppend.key];
+const recordApis: readonly number[] = [apis.Produce.key, apis.MirrorAppend.key];
 
 /** A started request until its response is written. */
 interface StartedRequest {
@@ -264,7 +265,7 @@ export class KafkaConnection {
 
   #canStart(frame: Uint8Array): boolean {
     if (this.#isBlocked || this.#isDraining || this.#throttle.isActive) return false;
-    if (this.#context.broker.intake?.isClosed === true && apiKeyOf(frame) === apis.Produce.key) {
+    if (this.#context.broker.intake?.isClosed === true && recordApis.includes(apiKeyOf(frame))) {
       this.#context.waitForIntake(this);
       return false;
     }

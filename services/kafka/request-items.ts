@@ -128,6 +128,10 @@ const rules: { readonly [Name in ServedApiName]: readonly ItemRule[] | ItemRule 
   DescribeUserScramCredentials: null,
   DescribeClientQuotas: null,
   DescribeAcls: null,
+
+  DescribeMirrors: null,
+  AlterMirrors: [forwarded("topics"), forwarded("notes")],
+  MirrorAppend: { list: list("partitions", null), itemsMax: limits.partitionsPerBrokerMax },
 };
 
 const rulesByApi: ReadonlyMap<string, readonly ItemRule[]> = new Map(

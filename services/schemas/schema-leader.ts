@@ -12,6 +12,7 @@ import { schemasTopic } from "../../cluster/metadata/schema-registry.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { BrokerError, ErrorCode, ProtocolError } from "../../proto/errors.ts";
+import { isReadOnly, readOnlyText } from "../../proto/mirror.ts";
 import type {
   SchemaReadRequest,
   SchemaReadResponse,
@@ -116,6 +117,9 @@ export class SchemaLeader {
     if (!isSame || topicId !== partition.id.topicId || offset !== partition.logEndOffset)
       throw this.#notLeader();
     if (records.length === 0) return response;
+    const { mirror } = partition.config;
+    if (isReadOnly(mirror))
+      return errorResponse(42205, `The ${readOnlyText(schemasTopic, mirror!)}.`, request);
     const batches = this.#batchesOf(records, partition.config.maxMessageBytes);
     if (batches === null) {
       const text = `The schema exceeds max.message.bytes of the topic ${schemasTopic}; raise that setting.`;

@@ -88,6 +88,8 @@ export class OffsetHandler {
       metadataBytesMax: settings.offsetMetadataBytesMax,
       wallMs: clock.wallMs(),
       topicIds: image().topicIdsByName,
+      mirrors: image().mirrors,
+      stored: this.#store.group(groupId)?.offsets,
     });
   }
 

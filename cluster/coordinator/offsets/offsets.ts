@@ -5,7 +5,9 @@
 import type { Uuid } from "../../../base/uuid.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
+import type { TopicMirror } from "../../../proto/mirror.ts";
 import type { GroupImage, OffsetRecord, StoredOffset } from "../state/group-image.ts";
+import { isCopiedEpoch, mayReplace } from "./copied-offsets.ts";
 
 /** The error code of each partition in a request, by topic. */
 export interface OffsetResults {
@@ -32,6 +34,9 @@ export function commitOffsets(options: {
   readonly metadataBytesMax: number;
   readonly wallMs: number;
   readonly topicIds: TopicIds;
+  /** The mirrored topics and the group's stored offsets, which decide about copied offsets. */
+  readonly mirrors?: ReadonlyMap<Uuid, TopicMirror>;
+  readonly stored?: GroupImage["offsets"] | undefined;
 }): { records: OffsetRecord[]; results: OffsetResults[] } {
   const { groupId, retentionTimeMs, metadataBytesMax, wallMs, topicIds } = options;
   const expiresAtMs = retentionTimeMs < 0 ? -1 : wallMs + retentionTimeMs;
@@ -51,7 +56,12 @@ export function commitOffsets(options: {
           expiresAtMs,
           topicId: expiresAtMs >= 0 ? null : (topicIds.get(topic) ?? null),
         };
-        records.push({ kind: "offset", groupId, topic, partition: partitionIndex, value });
+        const mirror = isCopiedEpoch(value.leaderEpoch) && options.mirrors?.get(topicIds.get(topic) ?? "");
+        if (mirror && !mayReplace(options.stored?.get(topic)?.get(partitionIndex), value, mirror))
+          return { partitionIndex, errorCode: ErrorCode.POLICY_VIOLATION };
+        // A negative copy means that the source no longer has an offset.
+        if (mirror && committedOffset < 0) records.push(tombstone(groupId, topic, partitionIndex));
+        else records.push({ kind: "offset", groupId, topic, partition: partitionIndex, value });
         return { partitionIndex, errorCode: ErrorCode.NONE };
       },
     ),
@@ -248,7 +258,7 @@ function toFetchedPartition(
   return {
     partitionIndex,
     committedOffset: stored?.offset ?? -1,
-    committedLeaderEpoch: stored?.leaderEpoch ?? -1,
+    committedLeaderEpoch: stored === undefined || isCopiedEpoch(stored.leaderEpoch) ? -1 : stored.leaderEpoch,
     metadata: stored?.metadata ?? "",
     errorCode: ErrorCode.NONE,
   };

@@ -3,8 +3,9 @@
 //
 // The checksum omits a batch's base offset and leader epoch, so these are compared with its neighbours.
 import type { Codecs } from "../../../base/ports/codecs.ts";
+import { emptyBatch } from "../../../proto/batch/build.ts";
 import { buildEndTransactionMarker } from "../../../proto/batch/control.ts";
-import { batch, batchHeaderBytes, crcCoversFrom, writeInt32 } from "../../../proto/batch/header.ts";
+import { batch, batchHeaderBytes } from "../../../proto/batch/header.ts";
 import type { TransactionIndex } from "../segments/transaction-index.ts";
 import type { InterruptedTransactions } from "./interrupted-transactions.ts";
 import type { CopiedRange, Hole, IntactBatch, SegmentRepair } from "./repair-plan.ts";
@@ -163,17 +164,4 @@ export class SegmentRepairPlanner {
     this.#transactions.interrupt(hole);
     this.#end = to;
   }
-}
-
-/** It takes one offset, so that a follower whose log ends anywhere in the gap can append it. */
-function emptyBatch(codecs: Codecs, offset: number, leaderEpoch: number): Uint8Array {
-  const bytes = new Uint8Array(batchHeaderBytes);
-  batch.setBaseOffset(bytes, 0, offset);
-  writeInt32(bytes, 8, batchHeaderBytes - 12);
-  batch.setLeaderEpoch(bytes, 0, leaderEpoch);
-  bytes[16] = 2;
-  // No timestamps, producer or sequence.
-  bytes.fill(0xff, 27, 57);
-  batch.setCrc(bytes, 0, codecs.crc32c(bytes.subarray(crcCoversFrom)));
-  return bytes;
 }

@@ -252,7 +252,8 @@ export class Segment implements Closable {
 
   /** Adds a batch that is in the file at `position` to the index and the bounds. */
   note(bytes: Uint8Array, at: number, position: number): void {
-    if (position === 0) this.firstTimestamp = batch.maxTimestamp(bytes, at);
+    // The batch that bridges a gap has no timestamp.
+    if (position === 0 || this.firstTimestamp < 0) this.firstTimestamp = batch.maxTimestamp(bytes, at);
     this.#recentPositions.note(this.end, position);
     this.index.tail.note(bytes, at, position);
     this.maxTimestamp = this.index.tail.maxTimestamp;

@@ -2199,6 +2199,125 @@ export interface RemoveRaftVoterResponse {
   errorMessage: string | null;
 }
 
+export interface DescribeMirrorsRequest {
+  notePrefix: string;
+}
+
+export interface DescribeMirrorsResponse {
+  errorCode: number;
+  errorMessage: string | null;
+  nowMs: number;
+  topics: DescribeMirrorsResponseMirroredTopic[];
+  notes: DescribeMirrorsResponseMirrorNote[];
+}
+
+export interface DescribeMirrorsResponseMirroredTopic {
+  name: string;
+  topicId: Uuid;
+  partitions: number;
+  mirror: DescribeMirrorsResponseTopicMirror;
+}
+
+export interface DescribeMirrorsResponseTopicMirror {
+  state: string;
+  sinceMs: number;
+  sourceClusterId: string;
+  sourceTopicId: Uuid;
+  origins: string[];
+  reportedMs: number;
+  caughtUpMs: number;
+  lag: number;
+  missed: number;
+  problem: string;
+  sourceEnd: number;
+}
+
+export interface DescribeMirrorsResponseMirrorNote {
+  key: string;
+  value: string;
+}
+
+export interface AlterMirrorsRequest {
+  topics: AlterMirrorsRequestMirrorChange[];
+  notes: AlterMirrorsRequestMirrorNote[];
+}
+
+export interface AlterMirrorsRequestMirrorChange {
+  name: string;
+  topicId: Uuid;
+  expectedState: string;
+  mirror: AlterMirrorsRequestTopicMirror;
+  numPartitions: number;
+  replicationFactor: number;
+  configs: AlterMirrorsRequestMirrorConfig[];
+}
+
+export interface AlterMirrorsRequestTopicMirror {
+  state: string;
+  sinceMs: number;
+  sourceClusterId: string;
+  sourceTopicId: Uuid;
+  origins: string[];
+  reportedMs: number;
+  caughtUpMs: number;
+  lag: number;
+  missed: number;
+  problem: string;
+  sourceEnd: number;
+}
+
+export interface AlterMirrorsRequestMirrorConfig {
+  name: string;
+  value: string;
+}
+
+export interface AlterMirrorsRequestMirrorNote {
+  key: string;
+  value: string | null;
+}
+
+export interface AlterMirrorsResponse {
+  errorCode: number;
+  errorMessage: string | null;
+  topics: AlterMirrorsResponseMirrorChangeResult[];
+}
+
+export interface AlterMirrorsResponseMirrorChangeResult {
+  name: string;
+  errorCode: number;
+  errorMessage: string | null;
+}
+
+export interface MirrorAppendRequest {
+  timeoutMs: number;
+  partitions: MirrorAppendRequestMirrorAppendPartition[];
+}
+
+export interface MirrorAppendRequestMirrorAppendPartition {
+  topicId: Uuid;
+  partition: number;
+  expectedEnd: number;
+  logStartOffset: number;
+  records: Uint8Array | null;
+}
+
+export interface MirrorAppendResponse {
+  errorCode: number;
+  errorMessage: string | null;
+  partitions: MirrorAppendResponseMirrorAppendResult[];
+}
+
+export interface MirrorAppendResponseMirrorAppendResult {
+  errorCode: number;
+  errorMessage: string | null;
+  state: string;
+  logStartOffset: number;
+  lastStableOffset: number;
+  highWatermark: number;
+  logEndOffset: number;
+  lastBatch: Uint8Array | null;
+}
+
 export interface RequestHeader {
   requestApiKey: number;
   requestApiVersion: number;
@@ -2516,6 +2635,9 @@ export interface ApiMessages {
   DescribeTopicPartitions: { request: DescribeTopicPartitionsRequest; response: DescribeTopicPartitionsResponse };
   AddRaftVoter: { request: AddRaftVoterRequest; response: AddRaftVoterResponse };
   RemoveRaftVoter: { request: RemoveRaftVoterRequest; response: RemoveRaftVoterResponse };
+  DescribeMirrors: { request: DescribeMirrorsRequest; response: DescribeMirrorsResponse };
+  AlterMirrors: { request: AlterMirrorsRequest; response: AlterMirrorsResponse };
+  MirrorAppend: { request: MirrorAppendRequest; response: MirrorAppendResponse };
 }
 
 export interface RecordMessages {

@@ -60,6 +60,10 @@ const changesBy: {
     }),
 
   CreateTopics: (_, { topics }) => topics.filter(isDone).map(({ name }) => `created topic ${name}`),
+  AlterMirrors: (request, { topics }) =>
+    request.topics
+      .filter((one, at) => one.expectedState !== one.mirror.state && topics[at]?.errorCode === ErrorCode.NONE)
+      .map(({ name, mirror }) => `set the mirror state of topic ${name} to ${mirror.state || "none"}`),
   DeleteTopics: (_, { responses }) =>
     responses.filter(isDone).map(({ name, topicId }) => `deleted topic ${name ?? topicId}`),
   CreatePartitions: (_, { results }) =>

@@ -69,6 +69,7 @@ export const clusterRules = {
   DescribeLogDirs: onCluster("DESCRIBE"),
   ListPartitionReassignments: onCluster("DESCRIBE"),
   DescribeQuorum: onCluster("DESCRIBE"),
+  DescribeMirrors: onCluster("DESCRIBE"),
   DescribeAcls: onCluster("DESCRIBE"),
   DescribeUserScramCredentials: onCluster("DESCRIBE"),
 
@@ -78,6 +79,8 @@ export const clusterRules = {
   UnregisterBroker: onCluster("ALTER"),
   AddRaftVoter: onCluster("ALTER"),
   RemoveRaftVoter: onCluster("ALTER"),
+  AlterMirrors: onCluster("ALTER"),
+  MirrorAppend: onCluster("ALTER"),
   CreateAcls: onCluster("ALTER"),
   DeleteAcls: onCluster("ALTER"),
   AlterUserScramCredentials: onCluster("ALTER"),
