@@ -27,6 +27,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   transactions: async () => (await import("./transactions/transactions.ts")).addTransactionCommands,
   streams: async () => (await import("./streams/streams.ts")).addStreamsCommands,
   connect: async () => (await import("./connect/connect.ts")).addConnectCommands,
+  mirror: async () => (await import("./mirror/mirror.ts")).addMirrorCommands,
   cluster: async () => (await import("./cluster/cluster.ts")).addClusterCommands,
   broker: async () => (await import("./cluster/broker.ts")).addBrokerCommands,
   log: async () => (await import("./node/log.ts")).addLogCommands,

@@ -138,6 +138,20 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "connect plan": ["ottla connect plan connectors/ --check"],
   "connect apply": ["ottla connect apply connectors/"],
 
+  "mirror plan": ["ottla mirror plan --from kafka-1:9092"],
+  "mirror run": [
+    "ottla mirror run --from kafka-1:9092",
+    "ottla mirror run --from kafka-1:9092 --topics 'shop-.*' --throttle 20M",
+  ],
+  "mirror describe": ["ottla mirror describe"],
+  "mirror verify": ["ottla mirror verify --from kafka-1:9092"],
+  "mirror promote": [
+    "ottla mirror promote orders --from kafka-1:9092",
+    "ottla mirror promote --all --from kafka-1:9092 --execute",
+  ],
+  "mirror failover": ["ottla mirror failover --all --execute"],
+  "mirror recover": ["ottla mirror recover orders --from standby-1:9092 --execute"],
+
   "transactions list": ["ottla transactions list", "ottla transactions list --open-for 5m"],
   "transactions describe": ["ottla transactions describe billing-1"],
   "transactions producers": ["ottla transactions producers orders:0"],

@@ -75,11 +75,15 @@ function warnOnce(text: string): void {
   warned.add(text);
 }
 
-/** Paths in the file are relative to its folder. */
-export function readCommandConfig(flag: string, path: string): Partial<ConnectionConfig> {
+/** Paths in the file are relative to its folder. `fill` may replace variables in its values. */
+export function readCommandConfig(
+  flag: string,
+  path: string,
+  fill: (value: string) => string = String,
+): Partial<ConnectionConfig> {
   const text = readText(flag, path);
   try {
-    const properties = new Map(parseProperties(text).map(({ name, value }) => [name, value]));
+    const properties = new Map(parseProperties(text).map(({ name, value }) => [name, fill(value)]));
     checkIsProperties(properties);
     return connectionFromProperties(
       properties,

@@ -79,23 +79,23 @@ export async function listGroupOffsets(
   return offsets;
 }
 
-/** Returns each group's offsets or error. */
+/** Returns each group's offsets or error. With `keepsMarks`, the metadata is as the broker stores it. */
 export async function tryListOffsets(
   calls: AdminCalls,
   groupIds: readonly string[],
-  options: { readonly requireStable?: boolean } = {},
+  options: { readonly requireStable?: boolean; readonly keepsMarks?: boolean } = {},
 ): Promise<Map<string, GroupOffset[] | Error>> {
-  const { requireStable = false } = options;
+  const { requireStable = false, keepsMarks = false } = options;
   const query = { kind: "group", what: "list group offsets", ids: groupIds } as const;
   return await onCoordinators(calls, query, async (group) => {
     try {
       const groups = group.ids.map((groupId) => ({ groupId, topics: null }));
       const versions = { min: manyGroupsSince };
       const response = await group.send(apis.OffsetFetch, { groups, requireStable }, { versions });
-      return new Map(response.groups.map((row) => [row.groupId, toOffsets(row.groupId, row)]));
+      return new Map(response.groups.map((row) => [row.groupId, toOffsets(row.groupId, row, keepsMarks)]));
     } catch (error) {
       if (!hasClientCode(error, "UNSUPPORTED_BY_BROKER")) throw error;
-      return await fetchOneByOne(group, requireStable);
+      return await fetchOneByOne(group, requireStable, keepsMarks);
     }
   });
 }
@@ -103,13 +103,17 @@ export async function tryListOffsets(
 async function fetchOneByOne(
   { ids: groupIds, send }: CoordinatorRequest,
   requireStable: boolean,
+  keepsMarks: boolean,
 ): Promise<Map<string, GroupOffset[] | Error>> {
   const results = new Map<string, GroupOffset[] | Error>();
   const versions = { min: requireStable ? requireStableSince : allPartitionsSince, max: manyGroupsSince - 1 };
   for (const groupId of groupIds) {
     const body = { groupId, topics: null };
     const withStable = requireStable ? { ...body, requireStable } : body;
-    results.set(groupId, toOffsets(groupId, await send(apis.OffsetFetch, withStable, { versions })));
+    results.set(
+      groupId,
+      toOffsets(groupId, await send(apis.OffsetFetch, withStable, { versions }), keepsMarks),
+    );
   }
   return results;
 }
@@ -117,6 +121,7 @@ async function fetchOneByOne(
 function toOffsets(
   groupId: string,
   group: Pick<OffsetFetchResponse, "errorCode" | "topics">,
+  keepsMarks: boolean,
 ): GroupOffset[] | Error {
   const { errorCode, topics } = group;
   const what = `list the offsets of group ${groupId}`;
@@ -127,22 +132,24 @@ function toOffsets(
       const { partitionIndex: partition, committedOffset: offset, committedLeaderEpoch: leaderEpoch } = row;
       if (row.errorCode !== ErrorCode.NONE)
         return brokerError(`${what} in ${topic}-${partition}`, row.errorCode, row);
-      if (offset >= 0)
-        offsets.push({ topic, partition, offset, leaderEpoch, metadata: withoutMark(row.metadata ?? "") });
+      const metadata = keepsMarks ? (row.metadata ?? "") : withoutMark(row.metadata ?? "");
+      if (offset >= 0) offsets.push({ topic, partition, offset, leaderEpoch, metadata });
     }
   }
   return sortPartitions(offsets);
 }
 
+/** A mirror lowers `offsetMin`, because it removes an offset by committing -1. */
 export async function alterGroupOffsets(
   calls: AdminCalls,
   groupId: string,
   offsets: readonly NewGroupOffset[],
+  offsetMin = 0,
 ): Promise<void> {
   checkId("group", "alter group offsets", groupId);
   const what = `alter the offsets of group ${groupId}`;
   for (const { topic, partition, offset } of offsets) {
-    if (Number.isSafeInteger(offset) && offset >= 0) continue;
+    if (Number.isSafeInteger(offset) && offset >= offsetMin) continue;
     const text = `${what}: the offset of ${topic}-${partition} is ${quote(offset)}`;
     throw new ClientError("INVALID_OPTION", `${text}; it should be a whole number of 0 or more`);
   }

@@ -23,7 +23,8 @@ import { Connection, type ConnectionSettings } from "./connection.ts";
 import { ThrottledLoginError } from "./login.ts";
 
 const purposes = ["control", "produce", "fetch", "second fetch", "group", "health"] as const;
-export type ConnectionPurpose = (typeof purposes)[number];
+/** A mirror has a connection for each broker of the other cluster. */
+export type ConnectionPurpose = (typeof purposes)[number] | `mirror ${number}`;
 
 interface Slot {
   readonly address: Address;

@@ -1,0 +1,162 @@
+// shell: copies the committed offsets of groups. It compares both clusters each time and remembers nothing;
+// the target's coordinators protect the offsets of groups that have moved (copied-offsets.ts).
+import { forEachAtOnce } from "../../base/for-each-at-once.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { AdminCalls } from "../../client/admin/admin-calls.ts";
+import { type GroupListing, listGroups, tryDescribeGroups } from "../../client/admin/group-calls.ts";
+import { alterGroupOffsets, type GroupOffset, tryListOffsets } from "../../client/admin/group-offsets.ts";
+import { hasBrokerCode, hasClientCode } from "../../client/errors.ts";
+import { metadataForCopy } from "../../client/group/start-mark.ts";
+import { type TopicPartition, topicPartitionKey } from "../../client/topic-partition.ts";
+import { copiedOffsetEpoch } from "../../proto/mirror.ts";
+import { type MirrorEnds, someOf } from "./ends.ts";
+
+export interface GroupSyncOptions {
+  isSelected(groupId: string): boolean;
+  /** The copy's last stable offset; undefined for a partition whose offsets must not be copied now. */
+  limitOf(partition: TopicPartition): number | undefined;
+  /**
+   * changes: writes what differs. all: also renews the rest, which would expire, and removes offsets that
+   * the source no longer has. final: the same for a promotion, after waiting for open transactions.
+   */
+  readonly scope: "changes" | "all" | "final";
+}
+
+export interface GroupSyncResult {
+  /** Groups with offsets in these partitions. */
+  readonly groups: string[];
+  /** Those whose offsets differed. */
+  readonly changed: string[];
+  /** Those whose offsets still differ, because they have members or commits at the target. */
+  readonly kept: string[];
+  readonly problems: string[];
+}
+
+const groupsPerStep = 200;
+const commitsAtOnce = 32;
+
+async function selectedGroups(
+  calls: AdminCalls,
+  isSelected: (id: string) => boolean,
+): Promise<GroupListing[]> {
+  return (await listGroups(calls, {})).filter(({ groupId, type }) => type !== "share" && isSelected(groupId));
+}
+
+export async function syncGroups(ends: MirrorEnds, options: GroupSyncOptions): Promise<GroupSyncResult> {
+  const { isSelected, scope } = options;
+  const listed = new Set((await selectedGroups(ends.source, isSelected)).map(({ groupId }) => groupId));
+  const local = scope === "changes" ? [] : await selectedGroups(ends.target, isSelected);
+  const ids = [...new Set([...listed, ...local.map(({ groupId }) => groupId)])];
+  const result: GroupSyncResult = { groups: [], changed: [], kept: [], problems: [] };
+  while (ids.length > 0) {
+    const some = ids.splice(0, groupsPerStep);
+    const here = await tryListOffsets(ends.target, some, { keepsMarks: true });
+    const there = await tryListOffsets(ends.source, some, {
+      keepsMarks: true,
+      requireStable: scope === "final",
+    });
+    await forEachAtOnce(some, commitsAtOnce, async (id) => {
+      try {
+        await syncGroup(
+          ends,
+          id,
+          { there: offsetsIn(there, id), here: offsetsIn(here, id) },
+          options,
+          result,
+        );
+      } catch (error) {
+        if (hasClientCode(error, "TIMED_OUT", "CLOSED")) throw error;
+        if (listed.has(id)) result.problems.push(messageOf(error));
+      }
+    });
+  }
+  for (const names of Object.values(result)) names.sort();
+  return result;
+}
+
+function offsetsIn(results: ReadonlyMap<string, GroupOffset[] | Error>, groupId: string): GroupOffset[] {
+  const offsets = results.get(groupId)!;
+  if (!(offsets instanceof Error)) return offsets;
+  if (hasBrokerCode(offsets, "GROUP_ID_NOT_FOUND")) return [];
+  throw offsets;
+}
+
+async function syncGroup(
+  { target }: MirrorEnds,
+  groupId: string,
+  { there, here }: Record<"there" | "here", readonly GroupOffset[]>,
+  { limitOf, scope }: GroupSyncOptions,
+  result: GroupSyncResult,
+): Promise<void> {
+  const leaderEpoch = scope === "final" ? copiedOffsetEpoch.final : copiedOffsetEpoch.running;
+  const commit = async (offsets: readonly GroupOffset[]): Promise<boolean> => {
+    try {
+      await alterGroupOffsets(
+        target,
+        groupId,
+        offsets.map((one) => ({ ...one, leaderEpoch })),
+        -1,
+      );
+      return true;
+    } catch (error) {
+      if (hasBrokerCode(error, "POLICY_VIOLATION") || hasBrokerCode(error, "NON_EMPTY_GROUP")) return false;
+      throw error;
+    }
+  };
+  const isCopied = (one: GroupOffset): boolean => limitOf(one) !== undefined;
+  const present = new Map(here.filter(isCopied).map((one) => [topicPartitionKey(one), one]));
+  const changed: GroupOffset[] = [];
+  const same: GroupOffset[] = [];
+  for (const one of there.filter(isCopied)) {
+    // After a failover, the offsets beyond the copy go to new records, which the group must not skip.
+    const offset = Math.min(one.offset, limitOf(one)!);
+    const metadata = metadataForCopy(one.metadata, target.cluster.cache.clusterId ?? "");
+    const stored = present.get(topicPartitionKey(one));
+    present.delete(topicPartitionKey(one));
+    (stored?.offset === offset && stored.metadata === metadata ? same : changed).push({
+      ...one,
+      offset,
+      metadata,
+    });
+  }
+  if (changed.length + same.length > 0) result.groups.push(groupId);
+  if (changed.length > 0) ((await commit(changed)) ? result.changed : result.kept).push(groupId);
+  if (scope !== "changes")
+    await commit([...same, ...[...present.values()].map((one) => ({ ...one, offset: -1 }))]);
+}
+
+export function keptText(kept: readonly string[]): string {
+  return (
+    `the offsets of ${someOf(kept)} are not copied, because they have members or commits here. If a group ` +
+    "has moved already, add it to --exclude-groups; otherwise stop and delete it here"
+  );
+}
+
+/** The groups with offsets in these topics, and those whose members are reading them now. */
+export async function groupsOfTopics(
+  calls: AdminCalls,
+  topics: ReadonlySet<string>,
+  isSelected: (groupId: string) => boolean,
+): Promise<{ all: string[]; active: string[] }> {
+  const listed = await selectedGroups(calls, isSelected);
+  const offsets = await tryListOffsets(
+    calls,
+    listed.map(({ groupId }) => groupId),
+  );
+  const concerns = ({ topic }: TopicPartition): boolean => topics.has(topic);
+  const all = [...offsets].flatMap(([id, found]) =>
+    Array.isArray(found) && found.some(concerns) ? [id] : [],
+  );
+  const running = listed.filter(({ state }) => state !== "Empty" && state !== "Dead");
+  const described = await tryDescribeGroups(
+    calls,
+    running.map(({ groupId }) => groupId),
+  );
+  const active = [...described].filter(([id, group]) => {
+    if (group instanceof Error) return all.includes(id);
+    // Members have no assignment during a rebalance.
+    if (group.state !== "Stable" && group.members.length > 0 && all.includes(id)) return true;
+    return group.members.some(({ assignment }) => assignment?.some(concerns));
+  });
+  return { all: all.sort(), active: active.map(([id]) => id).sort() };
+}

@@ -1,0 +1,295 @@
+// shell: the process of `ottla mirror run`. It keeps nothing of its own: positions are the ends of the
+// target's logs, and the rest is in the target's metadata. So it may be killed, or run twice.
+//
+// A Copier copies the records. Beside it run a few jobs, each in its own loop, so that one that hangs at an
+// unreachable broker does not delay the others, least of all the report.
+import { messageOf } from "../../base/message-of.ts";
+import { sleep } from "../../base/with-timeout.ts";
+import { mirrorSilenceMs } from "../../proto/mirror.ts";
+import { syncAcls } from "./acl-sync.ts";
+import { compareTopic, differenceText } from "./compare.ts";
+import { Copier, isSameCopy } from "./copier.ts";
+import { type MirrorEnds, offsetSums, someOf } from "./ends.ts";
+import { keptText, syncGroups } from "./group-sync.ts";
+import { changeOf, describeMirrors, tryAlterMirrors } from "./mirror-calls.ts";
+import type { MirroredTopic, PartitionCopy } from "./partition-copy.ts";
+import { notesFor } from "./process-notes.ts";
+import { groupFilter, type Selection, schemasTopic, topicFilter } from "./selection.ts";
+import { type Survey, type SurveyedTopic, surveyTopics } from "./survey.ts";
+import { patienceMs, TopicProgress } from "./topic-progress.ts";
+import { tombstoneMsOf } from "./topic-settings.ts";
+import { growTopics, hasGrown, isFollowed, isStarting, startTopics, syncSettings } from "./topic-sync.ts";
+
+export interface MirrorOptions {
+  readonly selection: Selection;
+  readonly bytesPerSecond?: number | undefined;
+  /** How often topics and groups are compared. Settings and ACLs are compared every sixth time. */
+  readonly refreshMs: number;
+  /** Called once for each new problem, note or change. */
+  onMessage(level: "info" | "warning", text: string): void;
+}
+
+interface Findings {
+  readonly problems?: readonly string[];
+  readonly notes?: readonly string[];
+}
+
+const roundsPerSlowRound = 6;
+const groupRenewalMs = 600_000;
+/** A report writes a metadata record per topic, so a mirror with many topics reports less often. */
+const reportMsPerTopic = 20;
+
+export class Mirror {
+  readonly copier: Copier;
+  readonly #ends: MirrorEnds;
+  readonly #options: MirrorOptions;
+  readonly #abort = new AbortController();
+  /** By job. */
+  readonly #findings = new Map<string, Findings>();
+  readonly #failingSinceMs = new Map<string, number>();
+  readonly #progress = new WeakMap<readonly PartitionCopy[], TopicProgress>();
+  #survey: Survey;
+  #rounds = 0;
+  #renewedMs: number;
+  /** Once all its topics have moved, the mirror starts no new ones, and only watches for late writes. */
+  #isOver = false;
+
+  /** Rejects if a cluster is unusable, or the schemas conflict. Later failures are retried and reported. */
+  static async start(ends: MirrorEnds, options: MirrorOptions): Promise<Mirror> {
+    const survey = await surveyTopics(ends, topicFilter(options.selection));
+    const schemas = survey.topics.find(({ name, action }) => name === schemasTopic && action === "conflict");
+    const isNew = !survey.topics.some(({ action }) => action === "copy");
+    if (schemas !== undefined && isNew) throw new Error(`topic ${schemasTopic}: ${schemas.reason}`);
+    const mirror = new Mirror(ends, options, survey);
+    try {
+      // This shows at once whether the target accepts a mirror from this user.
+      await mirror.#report();
+    } catch (error) {
+      mirror.stop();
+      throw error;
+    }
+    const { refreshMs } = options;
+    const slowMs = (): number => roundsPerSlowRound * refreshMs;
+    const reportMs = (): number =>
+      Math.min(mirrorSilenceMs / 4, Math.max(refreshMs, reportMsPerTopic * mirror.copier.topics.size));
+    void mirror.#repeat(
+      "topics",
+      () => refreshMs,
+      () => mirror.#syncTopics(),
+    );
+    void mirror.#repeat(
+      "groups",
+      () => refreshMs,
+      () => mirror.#syncGroups(),
+    );
+    void mirror.#repeat("report", reportMs, () => mirror.#report());
+    void mirror.#repeat(
+      "comparison",
+      () => refreshMs,
+      () => mirror.#compareDoubtful(),
+    );
+    void mirror.#repeat("late writes", slowMs, () => mirror.#findLateWrites());
+    return mirror;
+  }
+
+  private constructor(ends: MirrorEnds, options: MirrorOptions, survey: Survey) {
+    this.#ends = ends;
+    this.#options = options;
+    this.#survey = survey;
+    this.#renewedMs = ends.env.clock.monotonicMs() - groupRenewalMs + patienceMs;
+    this.copier = new Copier(ends, options.bytesPerSecond);
+  }
+
+  /** Closing the two clients ends the requests in flight. */
+  stop(): void {
+    this.#abort.abort();
+    this.copier.stop();
+  }
+
+  async #repeat(job: string, intervalMs: () => number, run: () => Promise<Findings>): Promise<void> {
+    const { signal } = this.#abort;
+    while (!signal.aborted) {
+      await this.#attempt(job, run);
+      await sleep(this.#ends.env.clock, intervalMs(), signal);
+    }
+  }
+
+  async #attempt(job: string, run: () => Promise<Findings>): Promise<void> {
+    const startMs = this.#ends.env.clock.monotonicMs();
+    const found = await run().catch((error): Findings => ({ problems: [`${job}: ${messageOf(error)}`] }));
+    if (this.#abort.signal.aborted) return;
+    const textsOf = ({ problems = [], notes = [] }: Findings = {}): string[] => [...problems, ...notes];
+    const known = new Set(textsOf(this.#findings.get(job)));
+    for (const text of textsOf(found)) if (!known.has(text)) this.#options.onMessage("warning", text);
+    this.#findings.set(job, found);
+    if (!found.problems?.length) this.#failingSinceMs.delete(job);
+    else if (!this.#failingSinceMs.has(job)) this.#failingSinceMs.set(job, startMs);
+  }
+
+  async #resurvey(earlier: Survey | undefined): Promise<Survey> {
+    const survey = await surveyTopics(this.#ends, topicFilter(this.#options.selection), earlier);
+    for (const end of ["source", "target"] as const)
+      if (survey[end].clusterId !== this.#survey[end].clusterId)
+        throw new Error(
+          `the ${end}'s address now leads to cluster ${survey[end].clusterId}; restart the mirror`,
+        );
+    this.#survey = survey;
+    return survey;
+  }
+
+  async #syncTopics(): Promise<Findings> {
+    const ends = this.#ends;
+    const { selection, onMessage } = this.#options;
+    const isSlowRound = this.#rounds++ % roundsPerSlowRound === 0;
+    let survey = await this.#resurvey(isSlowRound ? undefined : this.#survey);
+    const withAction = (action: string): SurveyedTopic[] =>
+      survey.topics.filter((one) => one.action === action);
+    const wasOver = this.#isOver;
+    const hasMoved = withAction("moved").some(({ name }) => this.copier.topics.has(name));
+    this.#isOver = withAction("copy").length === 0 && (wasOver || hasMoved);
+    if (this.#isOver && !wasOver)
+      onMessage("info", "all topics have moved; the mirror now only watches the source for late writes");
+    const isStart = !this.#isOver && survey.topics.some(isStarting);
+    const isDue = (job: string): boolean => isSlowRound || isStart || this.#failingSinceMs.has(job);
+    // ACLs come before the records that they protect.
+    if (isDue("ACLs"))
+      await this.#attempt("ACLs", async () =>
+        isStart || withAction("copy").length > 0 ? await syncAcls(ends, survey, selection) : {},
+      );
+    const problems = [
+      ...(isStart ? await startTopics(ends, survey, selection) : []),
+      ...(await growTopics(ends, survey.topics)),
+    ];
+    if (isStart || survey.topics.some(hasGrown)) survey = await this.#resurvey(survey);
+    const added = withAction("copy").filter(({ name }) => !this.copier.topics.has(name));
+    if (isDue("settings") || added.length > 0)
+      await this.#attempt("settings", async () => ({
+        problems: await syncSettings(ends, survey.topics, selection),
+      }));
+    if (added.length > 0) onMessage("info", `mirroring ${someOf(added.map(({ name }) => name))}`);
+    this.copier.follow(withAction("copy").map(copiedPart));
+    for (const { name, reason } of withAction("conflict"))
+      problems.push(`topic ${name} is not copied: ${reason}`);
+    const unstarted = this.#isOver ? survey.topics.filter(isStarting).map(({ name }) => name) : [];
+    const notes = unstarted.length > 0 ? [`restart the mirror to copy ${someOf(unstarted)}`] : [];
+    return {
+      problems,
+      notes: survey.topics.length > 0 ? notes : ["the source has no topic to copy that this user may see"],
+    };
+  }
+
+  async #syncGroups(): Promise<Findings> {
+    if (this.copier.topics.size === 0) return {};
+    const nowMs = this.#ends.env.clock.monotonicMs();
+    const isRenewal = nowMs - this.#renewedMs >= groupRenewalMs;
+    const { kept, problems } = await syncGroups(this.#ends, {
+      isSelected: groupFilter(this.#options.selection),
+      scope: isRenewal ? "all" : "changes",
+      limitOf: ({ topic, partition }) => {
+        const copy = this.copier.topics.get(topic)?.[partition];
+        return copy?.isChecked ? copy.target.stable : undefined;
+      },
+    });
+    if (isRenewal) this.#renewedMs = nowMs;
+    return { problems, notes: kept.length === 0 ? [] : [keptText(kept)] };
+  }
+
+  #progressOf(copies: readonly PartitionCopy[]): TopicProgress {
+    if (!this.#progress.has(copies)) this.#progress.set(copies, new TopicProgress(copies));
+    return this.#progress.get(copies)!;
+  }
+
+  async #report(): Promise<Findings> {
+    const { env, target } = this.#ends;
+    const { selection, onMessage } = this.#options;
+    const mirrors = await describeMirrors(target);
+    const times = { nowMs: mirrors.nowMs, monotonicMs: env.clock.monotonicMs() };
+    const settings = new Map(this.#survey.topics.map((one) => [one.name, one.settings]));
+    const changes = mirrors.topics.flatMap((topic) => {
+      const { name, mirror } = topic;
+      const copies = this.copier.topics.get(name);
+      if (copies === undefined || mirror.state !== "MIRRORING" || !isSameCopy(topic, copies[0]!.topic))
+        return [];
+      const report = this.#progressOf(copies).report(mirror, {
+        ...times,
+        tombstoneMs: tombstoneMsOf(settings.get(name)),
+      });
+      if (report.problem && (!mirror.problem || report.state))
+        onMessage("warning", `topic ${name}: ${report.problem}`);
+      if (mirror.problem && !report.problem) onMessage("info", `topic ${name} is being copied again`);
+      const missed = report.missed! - mirror.missed;
+      if (missed > 0)
+        onMessage("warning", `topic ${name}: the source deleted ${missed} records before they were copied`);
+      return [changeOf(topic, report)];
+    });
+    const lasting = [...this.#failingSinceMs].filter(
+      ([job, sinceMs]) => job !== "report" && times.monotonicMs - sinceMs >= patienceMs,
+    );
+    const report = {
+      reportedMs: mirrors.nowMs,
+      sourceClusterId: this.#survey.source.clusterId,
+      problems: lasting.flatMap(([job]) => this.#findings.get(job)!.problems!),
+      notes: [...this.#findings.values()].flatMap(({ notes = [] }) => notes),
+      selection,
+    };
+    // A topic that was promoted or deleted meanwhile refuses its report.
+    await tryAlterMirrors(target, changes, notesFor(report, mirrors));
+    return {};
+  }
+
+  async #compareDoubtful(): Promise<Findings> {
+    const problems: string[] = [];
+    for (const topic of this.#survey.topics.filter(isFollowed)) {
+      const copies = this.copier.topics.get(topic.name);
+      const progress = copies && this.#progressOf(copies);
+      if (!progress?.needsComparison) continue;
+      const { compactions } = progress;
+      this.#options.onMessage(
+        "info",
+        `topic ${topic.name} was behind for longer than delete.retention.ms; verifying it`,
+      );
+      const differing = async () =>
+        (await compareTopic(this.#ends, topic)).find(({ difference }) => difference);
+      try {
+        // Compaction during a comparison can feign a difference, but hardly twice.
+        const found = (await differing()) && (await differing());
+        if (found === undefined) progress.compared(compactions);
+        else
+          copies![found.partition]?.fail(
+            "certain",
+            `it fell behind compaction, and ${differenceText(found)}`,
+            0,
+          );
+      } catch (error) {
+        problems.push(`verifying topic ${topic.name}: ${messageOf(error)}`);
+      }
+    }
+    return { problems };
+  }
+
+  /** Nothing can make Apache Kafka read-only, so a forgotten producer may still write there. */
+  async #findLateWrites(): Promise<Findings> {
+    const promoted = this.#survey.topics.filter(
+      (one) => one.action === "moved" && one.target!.mirror!.state === "PROMOTED",
+    );
+    const sums = await offsetSums(
+      this.#ends.source,
+      promoted.map(({ source }) => source!),
+      "end",
+    );
+    const late = promoted.filter(({ name, target }) => sums.get(name)! > target!.mirror!.sourceEnd);
+    return {
+      problems: late.map(({ name, target }) => {
+        const since = new Date(target!.mirror!.sinceMs).toISOString();
+        const remedy = "These records are not copied: move their producer here, and send them again";
+        return `topic ${name} was written to at the source after its promotion at ${since}. ${remedy}`;
+      }),
+    };
+  }
+}
+
+/** Someone may have added partitions to the copy. */
+export function copiedPart({ source, target }: SurveyedTopic): MirroredTopic {
+  const partitions = Math.min(target!.partitions, source?.partitions ?? target!.partitions);
+  return { ...(target as MirroredTopic), partitions };
+}
