@@ -23,6 +23,7 @@ import { raftTiming } from "../cluster/raft/driver/raft-settings.ts";
 import type { GatedBroker } from "../proto/broker-api.ts";
 import type { PeerApi, Peers } from "../proto/peer/peer-api.ts";
 import { type AdvertisedAddresses, BrokerServer } from "./broker-server.ts";
+import { dormantCompressionNotes } from "./compression/dormant-topics.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { ConfigError } from "./config/setting-types.ts";
 import { type AutoJoin, startAutoJoin } from "./membership/auto-join.ts";
@@ -213,6 +214,7 @@ export class RunningNode {
     this.problems.add(() => this.brokerServer?.registrationProblems() ?? []);
     this.problems.add(awaitedDirectories(nodeId, () => metadata.image));
     this.problems.add(() => this.brokerServer?.reachability.problems() ?? []);
+    this.problems.add(() => dormantCompressionNotes(metadata.image));
     this.problems.add(() => this.tls.problems());
     this.problems.add(() =>
       raft.twinProblem === null ? [] : [{ kind: "duplicate-id", text: raft.twinProblem }],

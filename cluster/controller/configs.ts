@@ -22,6 +22,7 @@ import type {
 import { resourceTypes } from "../metadata/apply.ts";
 import type { ConfigKey, MetadataImage } from "../metadata/image.ts";
 import {
+  dormantCompressionMark,
   knownVersions,
   metadataVersionFeature,
   metadataVersionOf,
@@ -41,6 +42,7 @@ import {
 /** Kafka's AlterConfigOp. */
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
 const electionConfigs = [minIsrConfig, "unclean.leader.election.enable"];
+const codecConfig = "compression.type";
 const valueLengthMax = 32_767;
 /**
  * Stored next to min.insync.replicas once a request has changed it. From then on, it overrides the node's
@@ -184,6 +186,12 @@ class ConfigChanges {
       edited.add(edit.name);
       this.#edit(after, { scope, resourceName }, edit);
     }
+    // A request that replaces all configs repeats the value without meaning to change anything.
+    const keepsCodec = isReplaced
+      ? before.get(codecConfig) === after.get(codecConfig)
+      : !edited.has(codecConfig);
+    if (keepsCodec && before.has(dormantCompressionMark)) after.set(dormantCompressionMark, "true");
+    else after.delete(dormantCompressionMark);
     if (scope === "topic" && isRegistryTopic(this.#image, resourceName)) {
       const problem = unsafeSchemasConfig(after);
       if (problem !== null) throw new BrokerError("POLICY_VIOLATION", problem);

@@ -121,9 +121,9 @@ const byApiKey: ReadonlyMap<number, Prepare> = new Map([
     return (image) =>
       decideCreatePartitions(image, request, { settings, seed, mutations: mutationQuota(image) });
   }),
-  prepareWith(apis.UpdateFeatures, (request, { quorum }) => {
+  prepareWith(apis.UpdateFeatures, (request, { quorum, settings }) => {
     const nodes = quorum();
-    return (image) => decideUpdateFeatures(image, request, nodes);
+    return (image) => decideUpdateFeatures(image, request, nodes, settings.topics);
   }),
   prepareWith(apis.AlterUserScramCredentials, (request, { hashes }) => {
     return (image) => decideAlterUsers(image, request, hashes);

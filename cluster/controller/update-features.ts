@@ -5,9 +5,12 @@
 // FeatureControlManager.updateFeatures
 import { ErrorCode } from "../../proto/errors.ts";
 import type { UpdateFeaturesRequest, UpdateFeaturesResponse } from "../../proto/kafka/generated/messages.ts";
+import { isReadOnly } from "../../proto/mirror.ts";
+import { resourceTypes } from "../metadata/apply.ts";
 import { allPartitions, findTopic, isReassigning, type MetadataImage } from "../metadata/image.ts";
 import { transactionsTopic } from "../metadata/internal-topics.ts";
 import {
+  dormantCompressionMark,
   knownVersions,
   metadataVersionFeature,
   metadataVersionOf,
@@ -15,7 +18,8 @@ import {
   transactionVersionFeature,
   transactionVersionOf,
 } from "../metadata/metadata-version.ts";
-import type { ApiError, ControllerDecision } from "./settings.ts";
+import type { NewRecord } from "../metadata/records.ts";
+import type { ApiError, ControllerDecision, TopicSettings } from "./settings.ts";
 
 /** A node that follows the metadata log. */
 export interface QuorumVersion {
@@ -35,6 +39,7 @@ export function decideUpdateFeatures(
   image: MetadataImage,
   request: UpdateFeaturesRequest,
   quorum: readonly QuorumVersion[],
+  topics?: Pick<TopicSettings, "effective">,
 ): ControllerDecision<UpdateFeaturesResponse> {
   const outcomes = request.featureUpdates.map((update) => ({
     update,
@@ -61,7 +66,32 @@ export function decideUpdateFeatures(
   if (failed !== undefined || request.validateOnly) return { records: [], reply };
   const level = requestedLevel(request) ?? metadataVersionOf(image);
   const record = { type: "FeatureLevel", name: metadataVersionFeature, featureLevel: level } as const;
-  return { records: level === metadataVersionOf(image) ? [] : [record], reply };
+  return {
+    records: level === metadataVersionOf(image) ? [] : [...conversions(image, level, topics), record],
+    reply,
+  };
+}
+
+/** The records that go with a change of the level. */
+function* conversions(
+  image: MetadataImage,
+  level: number,
+  topics?: Pick<TopicSettings, "effective">,
+): Generator<NewRecord> {
+  if (level < requiredVersion.mirrors) {
+    for (const topicId of image.mirrors.keys()) yield { type: "TopicMirror", topicId };
+    for (const key of image.mirrorNotes.keys()) yield { type: "MirrorNote", key, value: null };
+  }
+  if (level < requiredVersion.compression || metadataVersionOf(image) >= requiredVersion.compression) return;
+  const mark = {
+    type: "Config",
+    resourceType: resourceTypes.topic,
+    name: dormantCompressionMark,
+    value: "true",
+  } as const;
+  for (const resourceName of image.topicIdsByName.keys())
+    if ((topics?.effective(image, resourceName, "compression.type").text ?? "producer") !== "producer")
+      yield { ...mark, resourceName };
 }
 
 /** The requested metadata.version level; undefined if it stays the same. */
@@ -132,8 +162,8 @@ function raiseProblem(
 
 function lowerProblem(image: MetadataImage, level: number): ApiError | null {
   const fail = (text: string): ApiError => ({ error: "FEATURE_UPDATE_FAILED", text });
-  if (level < requiredVersion.mirrors && image.mirrors.size + image.mirrorNotes.size > 0)
-    return fail(`${metadataVersionFeature} ${level} has no mirrors, and this cluster has used them`);
+  if (level < requiredVersion.mirrors && image.mirrors.values().some(isReadOnly))
+    return fail(`${metadataVersionFeature} ${level} has no mirrors: promote or delete their topics first`);
   const extra = [...image.brokers.values()].find(({ parentId }) => parentId !== null);
   if (level < requiredVersion.extraBrokers && extra !== undefined) {
     const text =

@@ -9,7 +9,7 @@
 //   4  security: records for ACLs, SCRAM users and quotas
 //   5  several brokers on a node: registrations name the node, and controllers keep replicas apart;
 //      the sync journal, whose records an older release would not restore after a power cut
-//   6  mirrors: their records, and topics that refuse producers
+//   6  mirrors: their records, and topics that refuse producers; compression.type is applied
 //
 // Sources: KIP-584 (features), KIP-778 (upgrades of KRaft)
 import type { MetadataImage, MetadataVersionRange } from "./image.ts";
@@ -30,7 +30,14 @@ export const requiredVersion = {
   extraBrokers: 5,
   syncJournal: 5,
   mirrors: 6,
+  compression: 6,
 } as const;
+
+/**
+ * A config of the topics that had a compression.type when it had no effect. Their consumers may lack the
+ * codec, so it is applied only once it is set again.
+ */
+export const dormantCompressionMark = "ottla.compression.dormant";
 
 /**
  * The transaction protocol version, with Kafka's levels (KIP-890). It is not stored, because it follows from

@@ -16,7 +16,11 @@ import type { ReserveUser } from "../../cluster/log/directories/disk-reserve.ts"
 import type { LogConfig } from "../../cluster/log/replica-log.ts";
 import { findMirror, type MetadataImage } from "../../cluster/metadata/image.ts";
 import { isInternalTopic, offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
-import { metadataVersionOf, requiredVersion } from "../../cluster/metadata/metadata-version.ts";
+import {
+  dormantCompressionMark,
+  metadataVersionOf,
+  requiredVersion,
+} from "../../cluster/metadata/metadata-version.ts";
 import {
   isRegistryOn,
   isRegistryTopic,
@@ -231,7 +235,9 @@ export class TopicConfigs {
   /** Null if the topic keeps its producers' compression. */
   compression(topicName: string): TopicCompression | null {
     const type = this.value(topicName, "compression.type");
-    if (type === "producer") return null;
+    const image = this.#image();
+    if (type === "producer" || metadataVersionOf(image) < requiredVersion.compression) return null;
+    if (image.configs.get(`topic:${topicName}`)?.has(dormantCompressionMark)) return null;
     const hasLevel = type === "gzip" || type === "zstd";
     return {
       name: type === "uncompressed" ? "none" : type,

@@ -67,6 +67,31 @@ it(
   },
 );
 
+it("a compression.type from before an upgrade waits until it is set again", slow, async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  const admin = cluster.admin();
+  const subject = { type: "topic", name: "old" } as const;
+  const configs = { "compression.type": "lz4" };
+  const sizeAfterWrite = async (): Promise<number> => {
+    await cluster.producer().send({ topic: "old", partition: 0, value: "x".repeat(100_000) });
+    const replicas = (await admin.describeLogDirs()).flatMap((one) => one.replicas);
+    return Math.round(replicas.find(({ topic }) => topic === "old")!.sizeBytes / 100_000);
+  };
+  await admin.updateFeatures([{ feature: "metadata.version", level: 5, kind: "downgrade" }]);
+  await cluster.createTopic("old", { configs });
+  expect(await sizeAfterWrite()).toBe(1);
+  await admin.updateFeatures([{ feature: "metadata.version", level: 6 }]);
+  await admin.alterConfigs([{ subject, set: { "retention.ms": -1 } }]);
+  expect(await sizeAfterWrite()).toBe(2);
+  const status = await ottla(["cluster", "status", "--bootstrap", cluster.bootstrap]);
+  expect(status).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("do not apply their compression.type"),
+  });
+  await admin.alterConfigs([{ subject, set: { ...configs, "retention.ms": 9e9 } }]);
+  expect(await sizeAfterWrite()).toBe(2);
+});
+
 it("the command line warns of a setting without effect", slow, async () => {
   await using cluster = await Cluster.start({ brokers: 1 });
   for (const command of [
