@@ -103,7 +103,7 @@ export async function withEnds<T>(flags: SourceFlags, work: (ends: MirrorEnds) =
   };
   await waitForBootstrap(env, connection, wait === undefined ? undefined : wait * 1_000).catch((error) => {
     // The usual remedies name the flags of the target.
-    const [reason] = messageOf(error).split(/\.? What to do:/);
+    const [reason] = messageOf(error).split(/\.? (?:What to do:|\w+ --command-config)/);
     throw new Error(
       `the source: ${reason}. What to do: check --from, and the TLS and login in --from-config.`,
     );

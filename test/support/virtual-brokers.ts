@@ -1,6 +1,6 @@
 // test: whole brokers on simulated disks and in virtual time, for tests that script one fault.
 import { uuidFromBytes } from "../../base/uuid.ts";
-import { createVirtualWorld } from "../../base/virtual/world.ts";
+import { createVirtualWorld, type VirtualWorld } from "../../base/virtual/world.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import { resolveConfig } from "../../services/config/node-config.ts";
@@ -9,8 +9,8 @@ import { dataPath, kafkaPort, SimNode } from "../sim/sim-node.ts";
 type Settings = Record<string, string | number | null>;
 
 export class VirtualBrokers {
-  readonly world = createVirtualWorld({ seed: 1, logLevel: "info", logLinesMax: 400 });
-  readonly env = this.world.addNode("client").start();
+  readonly world: VirtualWorld;
+  readonly env: ReturnType<SimNode["machine"]["start"]>;
   readonly nodes: readonly SimNode[];
   readonly bootstrap: string;
   readonly admin: AdminClient;
@@ -25,15 +25,29 @@ export class VirtualBrokers {
     onlyIds?: readonly number[],
   ): Promise<VirtualBrokers> {
     const cluster = new VirtualBrokers(count, typeof settings === "function" ? settings : () => settings);
-    const nodes = cluster.nodes.filter(({ id }) => onlyIds?.includes(id) ?? true);
-    for (const node of nodes) node.start();
-    await cluster.until("all are ready", () =>
-      nodes.every(({ running }) => running?.notReady().length === 0),
-    );
-    return cluster;
+    return await cluster.#start(onlyIds);
   }
 
-  private constructor(count: number, settingsOf: (id: number) => Settings) {
+  /** A second cluster in the same world, whose host names start with `prefix`. */
+  startAnother(prefix: string, count: number, settings: Settings = {}): Promise<VirtualBrokers> {
+    return new VirtualBrokers(count, () => settings, prefix, this).#start();
+  }
+
+  async #start(onlyIds?: readonly number[]): Promise<this> {
+    const nodes = this.nodes.filter(({ id }) => onlyIds?.includes(id) ?? true);
+    for (const node of nodes) node.start();
+    await this.until("all are ready", () => nodes.every(({ running }) => running?.notReady().length === 0));
+    return this;
+  }
+
+  private constructor(
+    count: number,
+    settingsOf: (id: number) => Settings,
+    prefix = "n",
+    beside?: VirtualBrokers,
+  ) {
+    this.world = beside?.world ?? createVirtualWorld({ seed: 1, logLevel: "info", logLinesMax: 400 });
+    this.env = beside?.env ?? this.world.addNode("client").start();
     const { world } = this;
     const newId = (): string => uuidFromBytes(world.random.bytes(16));
     const clusterId = newId();
@@ -44,14 +58,15 @@ export class VirtualBrokers {
         "node.id": id,
         "cluster.id": clusterId,
         "process.roles": voters.includes(id) ? "broker,controller" : "broker",
-        "controller.quorum.voters": voters.map((one) => `${one}@n${one}:1`).join(","),
-        listeners: `PLAINTEXT://n${id}:${kafkaPort}`,
-        "ottla.peer.listener": `n${id}:1`,
+        "controller.quorum.voters": voters.map((one) => `${one}@${prefix}${one}:1`).join(","),
+        listeners: `PLAINTEXT://${prefix}${id}:${kafkaPort}`,
+        "ottla.peer.listener": `${prefix}${id}:1`,
         "log.dirs": dataPath,
         ...settingsOf(id),
       }).flatMap(([name, value]) => (value === null ? [] : [`${name}=${value}`]));
       return new SimNode({
         world,
+        name: `${prefix}${id}`,
         config: resolveConfig({ environment: {}, overrides }),
         directoryId: newId(),
         tap: () => {},
@@ -61,7 +76,7 @@ export class VirtualBrokers {
       });
     });
     const brokers = this.nodes.filter(({ config }) => config.isBroker);
-    this.bootstrap = brokers.map(({ id }) => `n${id}:${kafkaPort}`).join(",");
+    this.bootstrap = brokers.map(({ id }) => `${prefix}${id}:${kafkaPort}`).join(",");
     this.admin = new AdminClient(this.env, { bootstrap: this.bootstrap });
   }
 
