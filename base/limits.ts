@@ -47,6 +47,8 @@ export const limits = {
   requestTopicsMax: 25_000,
   /** Topics, resources or other entries that one request can change. */
   requestChangesMax: 20_000,
+  /** Topics, and notes, in one AlterMirrors. */
+  mirrorChangesMax: 1_000,
   /** Mirrors keep a note in the metadata for each ACL that they have created. */
   mirrorNotesMax: 200_000,
   /** Characters of a mirror's note, or of its entry for one topic. */

@@ -1,4 +1,5 @@
 // shell: the requests with which an Ottla cluster's mirrors are read and changed.
+import { limits } from "../../base/limits.ts";
 import { compareText } from "../../base/text.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import type { AdminCalls } from "../../client/admin/admin-calls.ts";
@@ -22,7 +23,7 @@ export interface Mirrors {
 export type MirrorChange = Input<RequestOf<"AlterMirrors">["topics"][number]>;
 export type MirrorNote = RequestOf<"AlterMirrors">["notes"][number];
 
-const itemsPerRequest = 1_000;
+const itemsPerRequest = limits.mirrorChangesMax;
 const partitionsPerRequest = 2_000;
 
 /** Rejects with UNSUPPORTED_BY_BROKER at Apache Kafka and at older releases. */

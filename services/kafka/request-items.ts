@@ -130,7 +130,10 @@ const rules: { readonly [Name in ServedApiName]: readonly ItemRule[] | ItemRule 
   DescribeAcls: null,
 
   DescribeMirrors: null,
-  AlterMirrors: [forwarded("topics"), forwarded("notes")],
+  AlterMirrors: ["topics", "notes"].map((field) => ({
+    ...forwarded(field),
+    itemsMax: limits.mirrorChangesMax,
+  })),
   MirrorAppend: { list: list("partitions", null), itemsMax: limits.partitionsPerBrokerMax },
 };
 

@@ -121,6 +121,12 @@ export const apiCases: Readonly<Partial<Record<ApiName, ApiCase>>> = {
     values: { mechanism: 1, iterations: 4_096, salt: Buffer.alloc(16), saltedPassword: Buffer.alloc(32) },
   },
   DescribeUserScramCredentials: {},
+  DescribeMirrors: {},
+  AlterMirrors: {
+    itemsMax: limits.mirrorChangesMax,
+    values: { ...setting, topicId: "known", state: "", expectedState: "", "notes.value": null },
+  },
+  MirrorAppend: { itemsMax: partitionsMax, values: { topicId: "known" } },
 };
 
 function commonValues({ producer, brokers }: RequestFixture): Values {

@@ -263,7 +263,7 @@ export const parts: readonly Part[] = [
     about: "commands against real clusters: bad input, metrics, watch, bench, and how they end",
     files: [
       "test/process/{bad-input,bench,cluster-status,endings,metrics,watch}.test.ts",
-      "test/process/{advertised-address,cluster-status-problems}.test.ts",
+      "test/process/{advertised-address,cluster-status-problems,mirror-commands}.test.ts",
     ],
     needs: [],
     covers: ["cli/", "bench/", "bin/"],

@@ -281,6 +281,11 @@ export const gateCases: { readonly [Name in ServedApiName]: readonly GateCase<Na
   DescribeAcls: [
     { needs: [onCluster("DESCRIBE")], request: () => ({ ...filterToFields({}), patternTypeFilter: 3 }) },
   ],
+  DescribeMirrors: [{ needs: [onCluster("DESCRIBE")], request: () => ({}) }],
+  AlterMirrors: [{ needs: [onCluster("ALTER")], request: () => ({}) }],
+  MirrorAppend: [
+    { needs: [onCluster("ALTER")], errors: ["UNKNOWN_TOPIC_ID"], request: () => ({ partitions: [{}] }) },
+  ],
   DescribeUserScramCredentials: [{ needs: [onCluster("DESCRIBE")], request: () => ({ users: null }) }],
   DescribeClientQuotas: [{ needs: [onCluster("DESCRIBE_CONFIGS")], request: () => ({}) }],
 
