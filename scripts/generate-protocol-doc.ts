@@ -136,6 +136,16 @@ missing APIs are those for delegation tokens, client metrics and moving replicas
 |--:|---|---|
 ${rows.join("")}
 Old versions of Produce are advertised because librdkafka 2.0.2 and older compress only if they are.
+
+## Extensions
+
+The APIs from key 10000 on serve \`ottla mirror\`, and are advertised only to Ottla's client. That client also
+sends two fields with the tag 10000:
+
+- In Heartbeat version 4, the request asks for a heartbeat interval and the response returns it.
+- In OffsetCommit from version 8 and TxnOffsetCommit from version 3, each topic carries the id of the topic
+  that the offsets were read from. If the name now belongs to another topic, its partitions get
+  \`UNKNOWN_TOPIC_ID\`.
 `;
 }
 
