@@ -3,13 +3,16 @@
 import type { Command } from "commander";
 import { typedCommand } from "../../base/shell-command.ts";
 import type { ClusterDescription } from "../../client/index.ts";
+import { firstTexts, type MirrorSummary } from "../../operations/mirror/summary.ts";
 import { type ClusterReport, isUp } from "../../operations/status/cluster-report.ts";
 import { clusterStatus } from "../../operations/status/inspect-cluster.ts";
 import { laggingReplicas, partitionsByCondition } from "../../operations/status/partition-health.ts";
 import { connectionArguments, connectionOf } from "../options/connection.ts";
 import { type ConnectionFlags, reachCluster, withCluster, withReader } from "../options/options.ts";
+import { countText, spanText } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, table } from "../output/print.ts";
+import { visible } from "../output/visible.ts";
 import { ClusterFailure } from "../usage-error.ts";
 
 interface StatusOptions extends ConnectionFlags {
@@ -30,14 +33,14 @@ export async function status(options: StatusOptions): Promise<void> {
   const startMs = performance.now();
   await reachCluster(options);
   const { realClientEnv } = await import("../../base/real/client-env.ts");
-  const { report, findings } = await clusterStatus(realClientEnv(), connectionOf(options), {
+  const { report, findings, mirrors } = await clusterStatus(realClientEnv(), connectionOf(options), {
     command: (args) => ottlaCommand(`${args} ${typedCommand(connectionArguments(options))}`),
     ...(wait === undefined ? {} : { waitMs: Math.max(0, wait * 1_000 - (performance.now() - startMs)) }),
   });
   const problems = findings.filter(({ kind }) => kind !== "note").map(({ text }) => text);
   const notes = findings.filter(({ kind }) => kind === "note").map(({ text }) => text);
-  if (options.json) showJson(report, problems, notes);
-  else if (report.brokers.length > 0) show(report, notes);
+  if (options.json) showJson(report, { problems, notes, ...(mirrors && { mirrors }) });
+  else if (report.brokers.length > 0) show(report, notes, mirrors);
   if (problems.length > 0) throw new ClusterFailure(problems.join("\nottla: "));
 }
 
@@ -71,7 +74,7 @@ function countsOf({ topics }: ClusterReport) {
   };
 }
 
-function showJson(report: ClusterReport, problems: readonly string[], notes: readonly string[]): void {
+function showJson(report: ClusterReport, findings: object): void {
   const { clusterId, controller, brokers } = report;
   printJson({
     clusterId,
@@ -83,12 +86,11 @@ function showJson(report: ClusterReport, problems: readonly string[], notes: rea
       .filter((broker) => !isUp(broker))
       .map(({ id, address, rack, isFenced, noAnswer }) => ({ id, address, rack, isFenced, noAnswer })),
     ...countsOf(report),
-    problems,
-    notes,
+    ...findings,
   });
 }
 
-function show(report: ClusterReport, notes: readonly string[]): void {
+function show(report: ClusterReport, notes: readonly string[], mirrors: MirrorSummary | null): void {
   const { clusterId, controller, brokers } = report;
   print(`cluster ${clusterId}, ${controller === "none" ? "no controller" : `controller ${controller}`}`);
   const rows = brokers.map((broker) => {
@@ -103,4 +105,19 @@ function show(report: ClusterReport, notes: readonly string[]): void {
       `${counts.underReplicated} under-replicated, ${counts.offline} without a leader`,
   );
   for (const text of notes) print(`note: ${text}`);
+  if (mirrors !== null) showMirrors(mirrors);
+}
+
+function showMirrors({ sources, problems, notes }: MirrorSummary): void {
+  for (const { clusterId, topics, failing, lag, caughtUpAgoMs, reportedAgoMs } of sources) {
+    const facts = [
+      `${countText(topics)} ${topics === 1 ? "topic" : "topics"}`,
+      `${countText(failing)} failing`,
+      caughtUpAgoMs === null ? "not caught up yet" : `caught up ${spanText(caughtUpAgoMs)} ago`,
+      `last report ${spanText(reportedAgoMs)} ago${lag === null ? "" : ` with lag ${countText(lag)}`}`,
+    ];
+    print(`mirror of cluster ${visible(clusterId)}: ${facts.join(", ")}`);
+  }
+  for (const text of firstTexts(problems)) print(`mirror problem: ${visible(text)}`);
+  for (const text of firstTexts(notes)) print(`mirror note: ${visible(text)}`);
 }

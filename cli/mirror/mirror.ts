@@ -6,8 +6,8 @@ import { someOf } from "../../operations/mirror/ends.ts";
 import { describeMirrors } from "../../operations/mirror/mirror-calls.ts";
 import { type MirrorPlan, planMirror } from "../../operations/mirror/plan.ts";
 import { named } from "../../operations/mirror/selection.ts";
+import { summaryOf } from "../../operations/mirror/summary.ts";
 import { surveyTopics } from "../../operations/mirror/survey.ts";
-import { mirrorProblem, processReports } from "../../proto/mirror.ts";
 import { type ConnectionFlags, withCluster } from "../options/options.ts";
 import { bytesText, countText } from "../output/amounts.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
@@ -89,18 +89,7 @@ function planText({ topics, groups, acls, freeBytes, leftBehind, conflicts }: Mi
 async function describe(flags: ConnectionFlags): Promise<void> {
   const mirrors = await withTarget(flags, (target) => describeMirrors(target));
   const { topics, nowMs } = mirrors;
-  const reports = processReports(mirrors.notes, nowMs);
-  const ofTopics = [...Map.groupBy(topics, ({ mirror }) => mirrorProblem(mirror, nowMs))].flatMap(
-    ([text, all]) => (text === null ? [] : [`${someOf(all.map(({ name }) => name))}: ${text}`]),
-  );
-  const missed = topics
-    .filter(({ mirror }) => mirror.missed > 0)
-    .map(
-      ({ name, mirror }) =>
-        `${name}: the source deleted ${countText(mirror.missed)} records before they were copied`,
-    );
-  const problems = [...ofTopics, ...reports.flatMap((one) => one.problems)];
-  const notes = [...missed, ...reports.flatMap((one) => one.notes)];
+  const { problems, notes } = summaryOf(mirrors);
   if (problems.length > 0) process.exitCode = 1;
   if (flags.json)
     return printJson({

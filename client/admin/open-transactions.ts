@@ -7,6 +7,7 @@
 // Source: KIP-664
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
+import { producerIdShift } from "../../proto/mirror.ts";
 import { asError, brokerError, ClientError, isRetriable } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
 import { groupByTopic, type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
@@ -165,7 +166,8 @@ export async function findHangingTransactions(
     partitions === undefined
       ? await openIn(calls, await allPartitions(calls), { skipMissing: true })
       : await openIn(calls, partitions, {});
-  const open = all.filter(isIdle);
+  // A mirrored transaction has its coordinator at the source. Its copied marker or a failover ends it.
+  const open = all.filter((one) => isIdle(one) && one.producerId < producerIdShift);
   if (open.length === 0) return [];
   const expected = await partitionsToBeEnded(
     calls,

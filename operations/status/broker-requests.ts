@@ -1,13 +1,16 @@
 // shell: the requests that a status check sends to one broker. Unlike a client, it never retries or redirects
 // them, because it needs this broker's current view.
 
+import { compareText } from "../../base/text.ts";
 import { type QuorumDescription, quorumRequest, readQuorum } from "../../client/admin/quorum.ts";
 import { listOffsetsAt } from "../../client/cluster/list-offsets.ts";
 import { type Connection, softwareName, softwareVersion } from "../../client/connection/connection.ts";
-import { brokerError } from "../../client/errors.ts";
+import { brokerError, hasClientCode } from "../../client/errors.ts";
 import { groupByTopic, type TopicPartition } from "../../client/topic-partition.ts";
 import { ErrorCode, errorInfo } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
+import { processNotePrefix } from "../../proto/mirror.ts";
+import type { Mirrors } from "../mirror/mirror-calls.ts";
 import type { BrokerReport, LogDirState, ReportedProblem } from "./cluster-report.ts";
 
 const resourceTypes = { topic: 2, broker: 4 } as const;
@@ -134,6 +137,22 @@ export async function endOffsetsOf(
       return { topic, partition, offset };
     }),
   );
+}
+
+/** Null if the cluster has no mirrors, does not support them, or does not show them to this user. */
+export async function mirrorsAt(connection: Connection): Promise<Mirrors | null> {
+  const response = await connection
+    .request(apis.DescribeMirrors, { notePrefix: processNotePrefix })
+    .catch((error) => (hasClientCode(error, "UNSUPPORTED_BY_BROKER") ? null : Promise.reject(error)));
+  if (response === null || response.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return null;
+  check("DescribeMirrors", response.errorCode);
+  const { nowMs, topics, notes } = response;
+  if (topics.length + notes.length === 0) return null;
+  return {
+    nowMs,
+    topics: topics.sort((one, other) => compareText(one.name, other.name)) as Mirrors["topics"],
+    notes: new Map(notes.map(({ key, value }) => [key, value])),
+  };
 }
 
 export interface LedPartitions {

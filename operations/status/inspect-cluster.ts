@@ -16,6 +16,7 @@ import {
 import type { TopicPartition } from "../../client/topic-partition.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
+import { type MirrorSummary, summaryOf } from "../mirror/summary.ts";
 import * as requests from "./broker-requests.ts";
 import type { BrokerReachability, ClusterReachability } from "./cluster-problems.ts";
 import {
@@ -45,6 +46,8 @@ const transactionTimeoutMaxMs = 900_000;
 export interface ClusterStatus {
   readonly report: ClusterReport;
   readonly findings: readonly Finding[];
+  /** Their problems are not findings, because they must not hold up a rolling restart. */
+  readonly mirrors: MirrorSummary | null;
 }
 
 /**
@@ -58,7 +61,11 @@ export async function clusterStatus(
 ): Promise<ClusterStatus> {
   const startMs = env.clock.monotonicMs();
   for (;;) {
-    const report = await new Inspection(env, config, await checkReachability(env, config)).run();
+    const { mirrors, ...report } = await new Inspection(
+      env,
+      config,
+      await checkReachability(env, config),
+    ).run();
     const findings = findingsOf(report, options.command);
     const kinds = new Set(findings.map(({ kind }) => kind));
     // A broker that has just started lists no brokers until it has read the metadata.
@@ -69,7 +76,7 @@ export async function clusterStatus(
     const isHealthy = !mayPass && !kinds.has("problem");
     if (isHealthy || env.clock.monotonicMs() - startMs >= limitMs) {
       const voters = isStarting ? await missingVotersText(env, config) : [];
-      return { report, findings: [...findings, ...voters.map(problem)] };
+      return { report, mirrors, findings: [...findings, ...voters.map(problem)] };
     }
     await sleep(env.clock, 3 * pollMs);
   }
@@ -97,7 +104,7 @@ class Inspection {
     this.#reachability = reachability;
   }
 
-  async run(): Promise<ClusterReport> {
+  async run(): Promise<ClusterReport & Pick<ClusterStatus, "mirrors">> {
     try {
       const responsive = this.#reachability.brokers.filter(({ noAnswer }) => noAnswer === null);
       const found = await Promise.all(
@@ -111,6 +118,8 @@ class Inspection {
       const quorum = best?.quorum ? await this.#settledQuorum(best.connection, best.quorum) : null;
       const topics = this.#reachability.brokers.length === 0 ? [] : await this.#topics(best);
       const led = await Promise.all(visits.map((visit) => this.#ledBy(visit, topics)));
+      // Without a controller, a mirror cannot report, and would look dead.
+      const mirrors = best?.quorum ? await this.#check("mirrors", requests.mirrorsAt(best.connection)) : null;
       // If no broker reaches the controller, it was lost after it had answered.
       const isLost = visits.length > 0 && visits.every(({ report }) => report.isCutOff);
       return {
@@ -123,6 +132,7 @@ class Inspection {
         quorum,
         topics,
         hanging: await this.#hanging(led.flatMap(({ idle }) => idle)),
+        mirrors: mirrors && summaryOf(mirrors),
         failedChecks: this.#failedChecks,
       };
     } finally {

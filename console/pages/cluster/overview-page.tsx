@@ -18,6 +18,7 @@ import { Loaded } from "../ui/loaded.tsx";
 import { Text } from "../ui/text.tsx";
 import { seriesColor } from "../ui/theme.ts";
 import { href } from "../ui/view.ts";
+import { MirrorCards } from "./mirrors.tsx";
 import { PartitionMap } from "./partition-map.tsx";
 import {
   BrokerLink,
@@ -68,6 +69,7 @@ export function OverviewPage(): ReactNode {
             <SampleTraffic />
             <KeyFigures overview={overview} traffic={currentTraffic} />
             <BrokerCards brokers={overview.brokers} />
+            <MirrorCards />
             {overview.clusterId !== null && (
               <>
                 <div className="columns level">

@@ -3,6 +3,7 @@
 import type { ReactNode } from "react";
 import { api } from "../api/client.ts";
 import { useHealth, usePolled } from "../api/polling.ts";
+import { MirrorNotice } from "../cluster/mirrors.tsx";
 import { TopicGroups } from "../groups/topic-groups.tsx";
 import { RecordsTab } from "../records/records-tab.tsx";
 import { TopicSubjects } from "../schemas/schema-text.tsx";
@@ -51,6 +52,7 @@ export function TopicPage(): ReactNode {
       <Loaded from={polled}>
         {(topic) => (
           <>
+            <MirrorNotice name={name} />
             <Figures>
               <Figure label="Partitions">{count(topic.partitions)}</Figure>
               <Figure label="Replicas">{count(topic.replicas)}</Figure>

@@ -4,8 +4,10 @@ import type { Admin } from "../../../client/index.ts";
 import { isLost } from "../../../operations/status/partition-health.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, oneOf, optional, query } from "../input.ts";
+import { topicName } from "../topics/names.ts";
 import { TopicOwners } from "../topics/owners.ts";
 import { ClusterState } from "./cluster-state.ts";
+import { MirrorWatch } from "./mirror-watch.ts";
 import { OverviewWatch } from "./overview-watch.ts";
 import { LeaderMoves, partitionMap } from "./partition-map.ts";
 import { ServiceChecks } from "./service-checks.ts";
@@ -19,6 +21,10 @@ export function clusterRoutes(context: ConsoleContext) {
     .get("/cluster/checks", async (c) => c.json(await context.shared(ServiceChecks).read()))
     .get("/cluster/health", async (c) => c.json(await context.shared(OverviewWatch).health()))
     .get("/cluster/traffic", async (c) => c.json(await context.shared(TrafficWatch).read()))
+    .get("/cluster/mirrors", async (c) => c.json(await context.shared(MirrorWatch).overview()))
+    .get("/cluster/mirror", query({ name: topicName }), async (c) =>
+      c.json({ mirror: await context.shared(MirrorWatch).topic(c.req.valid("query").name) }),
+    )
     .get("/cluster/map", query({ internal: optional(oneOf(["true", "false"])) }), async (c) => {
       const state = context.shared(ClusterState);
       const [topics, cluster] = await Promise.all([state.topics.read(), state.brokers.read()]);

@@ -1,4 +1,4 @@
-// Checks Connect, Streams, transactions and the schema registry for the overview. A check that fails
+// Checks Connect, Streams, transactions, mirrors and the schema registry for the overview. A check that fails
 // or has not ended is reported as such, and never counts as passed.
 import { hasClientCode, RegistryError } from "../../../client/core.ts";
 import type { RegistryClient } from "../../../client/shells.ts";
@@ -7,7 +7,9 @@ import type { ConsoleContext } from "../context.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import { Source } from "../source.ts";
 import { StreamsState } from "../streams/applications.ts";
+import { TopicOwners } from "../topics/owners.ts";
 import { findBlockers } from "../transactions/blockers.ts";
+import { MirrorWatch } from "./mirror-watch.ts";
 import { peek } from "./peek.ts";
 import {
   connectorFindings,
@@ -46,22 +48,23 @@ export class ServiceChecks {
   readonly #checks: Readonly<Record<string, Source<Findings>>>;
 
   constructor(context: ConsoleContext) {
-    const { connect } = context.options;
+    const mirrors = context.shared(MirrorWatch);
     const workers = context.shared(Workers);
     const admin = context.newAdmin();
     const registry = context.newRegistryClient();
     const { list } = context.shared(StreamsState);
     this.#checks = {
-      "Connect workers": new Source(
-        async () => workerFindings(await latest(workers.search), connect !== null),
+      "Connect workers": new Source(() => checkWorkers(context), freshMs),
+      Connectors: new Source(() => checkConnectors(workers), freshMs),
+      "Streams applications": new Source(
+        async () => streamsFindings(await latest(list), await mirrors.readOnlyTopics()),
         freshMs,
       ),
-      Connectors: new Source(() => checkConnectors(workers), freshMs),
-      "Streams applications": new Source(async () => streamsFindings(await latest(list)), freshMs),
       "Hanging transactions": new Source(
         async () => transactionFindings(await findBlockers(admin)),
         transactionsFreshMs,
       ),
+      Mirrors: new Source(() => mirrors.findings(), freshMs),
       "The schema registry": new Source(() => checkRegistry(registry), freshMs),
     };
   }
@@ -81,6 +84,16 @@ export class ServiceChecks {
     }
     return checks;
   }
+}
+
+async function checkWorkers(context: ConsoleContext): Promise<Findings> {
+  const search = await latest(context.shared(Workers).search);
+  const readOnly = await context.shared(MirrorWatch).readOnlyTopics();
+  const owners = readOnly.size === 0 ? [] : [...(await latest(context.shared(TopicOwners).source))];
+  // No worker can run on a standby, so none is missing.
+  const isStandby = owners.some(([key, { kind }]) => kind === "connect" && readOnly.has(key.split(" ")[0]!));
+  const expected = isStandby ? { ...search, deserted: [], hasTracesOnly: false } : search;
+  return workerFindings(expected, context.options.connect !== null);
 }
 
 async function checkConnectors(workers: Workers): Promise<Findings> {

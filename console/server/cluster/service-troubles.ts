@@ -89,9 +89,13 @@ export function workerFindings(
 }
 
 /** An instance that fails leaves its group like one that is stopped, but never without unprocessed input. */
-export function streamsFindings({ applications, unchecked, problem }: ApplicationList): Findings {
+export function streamsFindings(
+  { applications, unchecked, problem }: ApplicationList,
+  readOnlyTopics: ReadonlySet<string>,
+): Findings {
   const troubles = applications
     .filter(({ state, lag }) => state === "stopped" && (lag ?? 0) > 0)
+    .filter(({ topics }) => !topics.every((topic) => readOnlyTopics.has(topic)))
     .map(
       ({ name, lag }): Trouble => ({
         tone: "warning",
