@@ -1,4 +1,4 @@
-// shell: the metrics that span several parts of a broker: consumer lag and log sizes.
+// shell: the metrics that span several parts of a broker: consumer lag, log sizes and mirrors.
 //
 // Only a group's coordinator knows its offsets, and only a partition's replicas know its end. So for a
 // scrape, the coordinator (GroupLags) asks one in-sync replica of each partition (ReplicaLags), in one call
@@ -8,6 +8,7 @@ import type { Partition } from "../../cluster/replication/partition.ts";
 import type { ReplicaSet } from "../../cluster/replication/replica-set.ts";
 import type { PartitionLagsRequest, PartitionLagsResponse } from "../../proto/peer/peer-api.ts";
 import { GroupLags, type GroupLagsDeps } from "./group-lags.ts";
+import { observeMirrors } from "./mirror-metrics.ts";
 import { ReplicaLags } from "./replica-lags.ts";
 
 const namedTopicsMax = 500;
@@ -22,6 +23,7 @@ export class BrokerMonitoring {
     this.#groupLags = new GroupLags({ ...deps, connect: (id) => (id === nodeId ? this : deps.connect(id)) });
     const help = "Size of a topic's replicas on this broker";
     metrics.observed("ottla_log_size_bytes", help, ["topic"], () => logSizes(replicas.partitions()));
+    observeMirrors({ ...deps, wallMs: () => clock.wallMs() });
   }
 
   beforeScrape(): Promise<void> {

@@ -189,6 +189,9 @@ describe("a cluster under load", options, () => {
       "ottla_node_problems",
       "ottla_groups_lag_unknown_partitions",
       "ottla_tls_certificate_expiry_days",
+      "ottla_mirror_problems",
+      "ottla_mirror_lag_records",
+      "ottla_mirror_lag_seconds",
     );
     expect([...used.difference(new Set(names))]).toEqual([]);
   });

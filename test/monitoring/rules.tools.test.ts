@@ -81,6 +81,9 @@ const disk = (free: History[string]): History => ({
   [of("ottla_log_dir_total_bytes")]: () => 2_000,
 });
 
+const mirrorLag = (unit: string, topic = "t", instance = "0"): string =>
+  of(`ottla_mirror_lag_${unit}`, { topic, instance });
+
 describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () => {
   it.each<[string, History, string[]]>([
     ["a rolling restart of 48 minutes", rollingRestart(78), []],
@@ -125,6 +128,29 @@ describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () =>
       "little memory",
       { [of("process_resident_memory_bytes")]: () => 95, [of("ottla_memory_limit_bytes")]: () => 100 },
       ["MemoryHigh"],
+    ],
+    ["a failing mirror", { [of("ottla_mirror_problems")]: () => 1_000 }, ["MirrorFailing"]],
+    ["a mirror that falls behind", { [mirrorLag("seconds")]: (minute) => 5 * minute }, ["MirrorLagging"]],
+    [
+      "a first copy in which one topic waits for another",
+      { [mirrorLag("records")]: (minute) => 900 - minute, [mirrorLag("records", "u")]: () => 900 },
+      [],
+    ],
+    [
+      "a first copy that stalls",
+      { [mirrorLag("records")]: (minute) => Math.max(800, 900 - minute) },
+      ["MirrorLagging"],
+    ],
+    [
+      "a healthy mirror, and a broker that is cut off",
+      {
+        [mirrorLag("records")]: () => 50,
+        [mirrorLag("seconds")]: () => 5,
+        [of("ottla_mirror_problems")]: () => 0,
+        [mirrorLag("seconds", "t", "1")]: (minute) => 60 * minute,
+        [of("ottla_mirror_problems", { instance: "1" })]: () => 1,
+      },
+      [],
     ],
   ])("%s", (_, history, expected) => expectAlerts(history, expected));
 

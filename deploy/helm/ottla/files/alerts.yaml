@@ -241,3 +241,30 @@ groups:
           summary: 'Connector {{ $labels.connector }} has flagged data that needs repair.'
           description: "Run the repair command that `ottla connect status` shows."
           runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaconnectorflagged'
+
+      # A broker that is cut off sees no more reports, so both mirror alerts take the lowest value.
+      - alert: OttlaMirrorFailing
+        expr: |-
+          min by (ottla_cluster) (ottla_mirror_problems{ottla_cluster!=""}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A mirror is failing, or its process has stopped.'
+          description: "`ottla mirror describe` prints the details and the remedy."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlamirrorfailing'
+
+      # Topics in their first copy have no lag in seconds. They count only if their total lag does not shrink.
+      - alert: OttlaMirrorLagging
+        expr: |-
+          max by (ottla_cluster) (min by (ottla_cluster, topic) (ottla_mirror_lag_seconds{ottla_cluster!=""})) > 600
+          or sum by (ottla_cluster) (
+            (min by (ottla_cluster, topic) (ottla_mirror_lag_records{ottla_cluster!=""}) > 0)
+              - min by (ottla_cluster, topic) (ottla_mirror_lag_records{ottla_cluster!=""} offset 10m)
+            unless on (ottla_cluster, topic) ottla_mirror_lag_seconds{ottla_cluster!=""}
+          ) >= 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A mirror is over ten minutes behind, or its first copy is not catching up.'
+          description: "Find the topics with `ottla mirror describe`, and check the mirror's throttle and network."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlamirrorlagging'
