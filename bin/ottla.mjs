@@ -31,7 +31,11 @@ if (major < 24) {
 }
 
 // The first process of a container ignores signals without a handler, and loading takes a moment.
-if (process.pid === 1 && process.argv[2] === "container")
+// A mirror may also wait long for its clusters, and has nothing to save.
+if (
+  process.pid === 1 &&
+  (process.argv[2] === "container" || process.argv.slice(2, 4).join(" ") === "mirror run")
+)
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(0));
 
 // A broker syncs 48 files at once; libuv reads this when its thread pool starts, at the first asynchronous file operation.

@@ -40,6 +40,7 @@ const everything: Values = {
   extraEnv: [{ name: "KAFKA_OTTLA_LOG_LEVEL", value: "debug" }],
   metrics: { annotations: true, serviceMonitor: { enabled: true, labels: { release: "prometheus" } } },
   networkPolicy: { enabled: true },
+  mirror: { enabled: true, from: "old:9092", fromSecret: "old", extraEnv: [{ name: "A", value: "b" }] },
   console: { enabled: true, allowedHosts: ["console.example.org"] },
   image: { repository: "registry.example.org/ottla", tag: "1.2.3", pullSecrets: [{ name: "pull" }] },
   service: { annotations: { a: "b" } },

@@ -51,6 +51,31 @@ async function expectWorkingConnect(release: Release, converter: string, urlOf: 
   expect(status).toContain("RUNNING");
 }
 
+/** Starts a source of one node, and returns the values that mirror it. */
+async function startSource(release: Release): Promise<Values> {
+  const advertised = "--env=KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://source:9092";
+  await release.kubectl(`run source --image=${kubernetes.images.current} --port=9092 --expose ${advertised}`);
+  await release.kubectl(
+    `create secret generic source --from-literal=client.properties=security.protocol=\${env:PROTOCOL}`,
+  );
+  const extraEnv = [{ name: "PROTOCOL", value: "PLAINTEXT" }];
+  return { enabled: true, from: "source:9092", fromSecret: "source", extraEnv };
+}
+
+async function expectWorkingMirror(release: Release): Promise<void> {
+  const inSource =
+    "exec -i events-ottla-1 -c ottla -- env -u OTTLA_COMMAND_CONFIG KAFKA_BOOTSTRAP=source:9092 ottla";
+  await release.kubectl(`${inSource} topic create copied --wait 60`);
+  await release.kubectl(`${inSource} produce copied`, [], "hello\n");
+  const read = () => release.ottla("consume copied --from-beginning --max 1");
+  await eventually("the topic is mirrored", async () =>
+    /mirror of/.test(await release.ottla("cluster status")),
+  );
+  expect(await read()).toContain("hello");
+  // Without a reaction to SIGTERM, this would take the grace period of 30 s.
+  await release.kubectl("delete pod -l app.kubernetes.io/component=mirror --timeout=20s");
+}
+
 describe("a new release", options, () => {
   it("logs no warning, passes helm test, and gets Connect workers", async () => {
     await using release = await Release.create(kubernetes);
@@ -62,7 +87,7 @@ describe("a new release", options, () => {
     expect(await release.warnings()).toEqual([]);
   });
 
-  it("works with security, the schema registry, Connect and a sidecar", async () => {
+  it("works with security, the schema registry, Connect, a mirror and a sidecar", async () => {
     await using release = await Release.create(kubernetes);
     using scratch = temporaryFolder("ottla-secrets-");
     const { namespace } = release;
@@ -85,6 +110,7 @@ describe("a new release", options, () => {
     const container = { image: kubernetes.images.current, volumeMounts };
     await release.apply({
       replicas: 4,
+      mirror: await startSource(release),
       security: { enabled: true },
       schemaRegistry: { enabled: true },
       connect: { enabled: true, tlsSecret: "workers-ottla-tls" },
@@ -101,6 +127,7 @@ describe("a new release", options, () => {
       `https://${ip.replaceAll(".", "-")}.${namespace}.pod.cluster.local:8083`;
     await expectWorkingConnect(release, "io.confluent.connect.avro.AvroConverter", urlOf);
     expect(await release.ottla("schemas list")).toMatch(/events-ottla-connect-.*-value/);
+    await expectWorkingMirror(release);
     const anonymous = "exec deployment/events-ottla-connect -- env OTTLA_HTTP_TOKEN= ottla connect status";
     await expect(release.kubectl(anonymous)).rejects.toThrow("log in");
     await expect(release.apply({ replicas: 3 })).rejects.toThrow("ottla broker drain 3");

@@ -271,3 +271,24 @@ connect:
       memory: 256Mi
     limits:
       memory: 1Gi
+
+# Copies another cluster into this one, with `ottla mirror run` in a Deployment. See docs/operate/helm.md.
+mirror:
+  enabled: false
+  # Brokers of the source, as HOST:PORT,HOST:PORT.
+  from: ""
+  # A secret with `client.properties` for the source's TLS and login, mounted at /var/run/ottla/source. That file can
+  # name the secret's other keys as files, and variables of extraEnv as ${env:NAME}. Restart the pod after a change.
+  fromSecret: ""
+  # Such as --topics=orders or --throttle=20M.
+  extraArgs: []
+  extraEnv: []
+  # With security.enabled: its user in this cluster, and a secret with its `password`. Defaults to the admin.
+  user: ""
+  passwordSecret: ""
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+    limits:
+      memory: 512Mi

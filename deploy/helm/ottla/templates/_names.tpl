@@ -96,7 +96,7 @@ CONTROLLER://{{ $host }}:{{ .Values.ports.peer }}
 {{- if eq (toString $count) "auto" -}}16{{- else -}}{{ int $count }}{{- end -}}
 {{- end -}}
 
-{{/* What the specs of the console, the Connect workers and the upgrade check have in common. */}}
+{{/* What the specs of the console, the Connect workers, the mirror and the upgrade check have in common. */}}
 {{- define "ottla.clientPod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
