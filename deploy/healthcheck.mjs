@@ -1,6 +1,6 @@
 // entry: the container's health check. Exits with 0 if /readyz reports ready, or prints its response and
 // exits with 1.
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { get } from "node:http";
 import { tmpdir } from "node:os";
 
@@ -18,6 +18,10 @@ function end(code, text) {
   process.stdout.write(`${text.trim()}\n`);
   process.exit(code);
 }
+
+// A mirror has no HTTP listener, and would always count as unhealthy.
+if (existsSync("/proc/1/cmdline") && readFileSync("/proc/1/cmdline", "utf8").includes("\0mirror\0run\0"))
+  end(0, "the mirror is running; `ottla mirror describe` shows its health");
 
 const { host, port } = addressOfNode();
 get({ host, port, path: "/readyz", timeout: 2_000 }, (answer) => {
