@@ -48,7 +48,7 @@ export function summaryOf({ topics, notes, nowMs }: Mirrors): MirrorSummary {
     .sort(([, one], [, other]) => other.length - one.length)
     .flatMap(([text, all]) => (text === null ? [] : [`${someOf(all.map(({ name }) => name))}: ${text}`]));
   const missed = topics
-    .filter(({ mirror }) => mirror.missed > 0)
+    .filter(({ mirror }) => isCopy(mirror) && mirror.missed > 0)
     .map(
       ({ name, mirror }) =>
         `${name}: the source deleted ${mirror.missed.toLocaleString("en")} records before they were copied`,

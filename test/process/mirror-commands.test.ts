@@ -95,7 +95,14 @@ it("plans, copies, verifies, fails over, recovers and promotes", { timeout: 180_
   await mirror(`recover orders --save-to ${folder} --execute`);
   expect(await mirror("promote --all --execute")).toContain("The source still accepts records");
   expect(
-    await ottla(["produce", "orders", "--records", "--file", join(folder, readdirSync(folder)[0]!), ...here]),
+    await ottla([
+      "produce",
+      "orders",
+      "--records",
+      "--input",
+      join(folder, readdirSync(folder)[0]!),
+      ...here,
+    ]),
   ).toMatchObject({ code: 0 });
   const records = await Array.fromAsync(target.consumer().range({ topic: "orders" }));
   expect(records.map(({ value }) => Buffer.from(value!).toString())).toEqual(["a", "a drill"]);
