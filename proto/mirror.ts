@@ -66,6 +66,17 @@ export function isReadOnly(mirror: HasState): boolean {
   return isCopy(mirror) || mirror?.state === "READ_ONLY";
 }
 
+export function hasMovedHere(mirror: HasState): boolean {
+  return mirror?.state === "PROMOTED" || mirror?.state === "FAILED_OVER";
+}
+
+export const deletedNotePrefix = "deleted ";
+
+/** The note that keeps a mirror from bringing back a topic that was deleted after it had moved here. */
+export function deletedNoteKey(name: string, sourceClusterId: string, sourceTopicId: Uuid): string {
+  return `${deletedNotePrefix}${sourceClusterId} ${sourceTopicId} ${name}`;
+}
+
 /** For clients whose write is refused. */
 export function readOnlyText(topic: string, mirror: Pick<TopicMirror, "state" | "sourceClusterId">): string {
   return isCopy(mirror)
@@ -97,7 +108,7 @@ export function mirrorProblem(mirror: TopicMirror, nowMs: number): string | null
   const isSilent = nowMs - mirror.reportedMs > mirrorSilenceMs;
   if (isSilent && mirror.state === "MIRRORING")
     return (
-      "no mirror process is copying it. Start `ottla mirror run`, or `ottla mirror failover` if the " +
+      "no mirror process is running. Start `ottla mirror run`, or `ottla mirror failover` if the " +
       "source is gone"
     );
   return mirror.problem || null;

@@ -130,6 +130,7 @@ async function failover(topics: string[], flags: TakeOverFlags): Promise<void> {
     print(
       `These topics ${executes ? "are" : "would be"} writable, without the records that were not copied.`,
     );
+    if (!executes) print("Retention then applies: in an old backup, raise retention.ms first.");
     if (executes) print(nextSteps(names));
     else progress(notExecuted);
   });
@@ -144,7 +145,7 @@ async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
     for (const topic of survey.topics) {
       const onProgress = (share: number): void => report(`comparing ${topic.name}`, share);
       // The id keeps the file of an earlier recovery from being overwritten.
-      const file = join(flags.saveTo, `${topic.name.slice(0, 200)}.${topic.target!.topicId}.jsonl`);
+      const file = join(flags.saveTo, `${topic.name.slice(0, 200)}.${topic.target?.topicId}.jsonl`);
       let saved = 0;
       const save = async (batches: AsyncIterable<SavedRecord[]>) =>
         void (saved = await saveRecords(file, batches));
@@ -160,8 +161,7 @@ async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
       });
       if (flags.json) continue;
       const offsets = countText(ranges?.reduce((sum, { from, end }) => sum + end - from, 0) ?? 0);
-      if (ranges === null)
-        print(`${topic.name}: the source has all its records, so it can continue in place`);
+      if (ranges === null) print(`${topic.name}: nothing to save or delete`);
       else if (executes) print(`${topic.name}: emptied; records saved to ${file}: ${countText(saved)}`);
       else print(`${topic.name}: would be emptied; offsets to save to ${file}: ${offsets}`);
     }

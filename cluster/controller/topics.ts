@@ -19,7 +19,7 @@ import type {
   DeleteTopicsRequest,
   DeleteTopicsResponse,
 } from "../../proto/kafka/generated/messages.ts";
-import { isCopy } from "../../proto/mirror.ts";
+import { deletedNoteKey, hasMovedHere, isCopy } from "../../proto/mirror.ts";
 import type { Steps } from "../machine/steps.ts";
 import { resourceTypes } from "../metadata/apply.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../metadata/image.ts";
@@ -441,6 +441,13 @@ export function decideDeleteTopics(
     if (removed.has(topicId)) return failedDeletion(key, duplicateTopic);
     if (!mutations.admit(topic.partitions.length)) return failedDeletion(key, overQuota);
     removed.add(topicId);
+    const mirror = image.mirrors.get(topicId);
+    if (mirror !== undefined && hasMovedHere(mirror))
+      records.push({
+        type: "MirrorNote",
+        key: deletedNoteKey(name, mirror.sourceClusterId, mirror.sourceTopicId),
+        value: "",
+      });
     records.push({ type: "RemoveTopic", topicId });
     return { name, topicId, errorCode: ErrorCode.NONE, errorMessage: null };
   });

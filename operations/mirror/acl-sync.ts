@@ -4,12 +4,14 @@
 import { createAcls, deleteAcls, describeAcls } from "../../client/admin/acl-calls.ts";
 import type { AdminCalls } from "../../client/admin/admin-calls.ts";
 import { hasBrokerCode } from "../../client/errors.ts";
+import { hasMovedHere, isCopy } from "../../proto/mirror.ts";
 import type { Acl } from "../../proto/security/acl.ts";
-import { aclKey, matchesFilter } from "../../proto/security/acl-filter.ts";
+import { aclKey } from "../../proto/security/acl-filter.ts";
 import { type MirrorEnds, someOf } from "./ends.ts";
 import { alterMirrors, describeMirrors } from "./mirror-calls.ts";
 import { groupFilter, type Selection, topicFilter } from "./selection.ts";
 import type { Survey } from "./survey.ts";
+import { isStarting } from "./topic-sync.ts";
 
 export interface AclPlan {
   /** All that belong at the target. */
@@ -55,50 +57,90 @@ export async function planAcls(ends: MirrorEnds, survey: Survey, selection: Sele
   const owned = (await describeMirrors(ends.target, aclNoteKey(survey.source.clusterId))).notes;
   const atSource = new Set(there.map(keyOf));
   const atTarget = new Set(here.map(keyOf));
-  const { isWanted, opensOwnTopic } = aclRules(survey, selection);
+  const { isWanted, opensOwnTopic, mayBeInUse } = aclRules(survey, selection);
   const wanted = there.filter(isWanted);
-  const missing = wanted.filter((acl) => !atTarget.has(keyOf(acl)));
-  const held = missing.filter(opensOwnTopic).map((acl) => `${acl.principal} on ${acl.resourceName}`);
-  const heldText =
-    `the ACLs of ${someOf([...new Set(held)])} are not copied, because they would open this cluster's ` +
-    "own topics too. Add them with `ottla acl add` if that is right";
+  // Once applications have moved here, the old cluster neither takes their rights nor brings any back.
+  const missing = wanted.filter(
+    (acl) => !atTarget.has(keyOf(acl)) && !(owned.has(keyOf(acl)) && mayBeInUse(acl)),
+  );
+  const revoked = here.filter((acl) => owned.has(keyOf(acl)) && !atSource.has(keyOf(acl)));
+  const kept = revoked.filter(mayBeInUse);
+  const keptKeys = new Set(kept.map(keyOf));
+  const about = (acls: readonly Acl[], text: string): string[] =>
+    acls.length === 0 ? [] : [`the ACLs of ${aclsText(acls)} ${text}`];
   const onCluster = there.filter(({ resourceType }) => resourceType === "CLUSTER");
   return {
     wanted,
     add: missing.filter((acl) => !opensOwnTopic(acl)),
-    remove: here.filter((acl) => owned.has(keyOf(acl)) && !atSource.has(keyOf(acl))),
-    forget: [...owned.keys()].filter((key) => !atSource.has(key)),
-    notes: held.length === 0 ? [] : [heldText],
+    remove: revoked.filter((acl) => !mayBeInUse(acl)),
+    forget: [...owned.keys()].filter((key) => !atSource.has(key) && !keptKeys.has(key)),
+    notes: [
+      ...about(
+        missing.filter(opensOwnTopic),
+        "are not copied, because they would open this cluster's own topics too; see `ottla acl add`",
+      ),
+      ...about(kept, "are gone at the source, but kept for what has moved here; see `ottla acl remove`"),
+    ],
     clusterPrincipals: [...new Set(onCluster.map(({ principal }) => principal))],
   };
+}
+
+export function aclsText(acls: readonly Acl[]): string {
+  return someOf([...new Set(acls.map((acl) => `${acl.principal} on ${acl.resourceName}`))]);
+}
+
+export function coversTopic(
+  { resourceType, resourceName, patternType }: Acl,
+  names: readonly string[],
+): boolean {
+  if (resourceType !== "TOPIC") return false;
+  if (patternType === "PREFIXED") return names.some((name) => name.startsWith(resourceName));
+  return resourceName === "*" ? names.length > 0 : names.includes(resourceName);
 }
 
 function aclRules(
   survey: Survey,
   selection: Selection,
-): Record<"isWanted" | "opensOwnTopic", (acl: Acl) => boolean> {
-  const covers = (acl: Acl, names: readonly string[]): boolean =>
-    names.some((resourceName) => matchesFilter(acl, { patternType: "MATCH", resourceName }));
+): Record<"isWanted" | "opensOwnTopic" | "mayBeInUse", (acl: Acl) => boolean> {
   const isTopic = topicFilter(selection);
   const isGroup = groupFilter(selection);
-  const copied = survey.topics.filter(({ action }) => action !== "conflict").map(({ name }) => name);
+  const namesOf = (topics: readonly { name: string }[]): string[] => topics.map(({ name }) => name);
   const related = survey.mirrors.topics.filter(
     ({ mirror }) => mirror.sourceClusterId === survey.source.clusterId,
   );
-  const shared = new Set([...copied, ...related.map(({ name }) => name)]);
+  const copied = namesOf(survey.topics.filter((one) => isStarting(one) || isCopy(one.target?.mirror)));
+  const moved = namesOf(related.filter(({ mirror }) => hasMovedHere(mirror)));
+  const shared = new Set([...copied, ...namesOf(related)]);
   const own = [...survey.target.topics.keys()].filter((name) => !shared.has(name) && !name.startsWith("__"));
   return {
     isWanted: (acl) => {
       const { resourceType, resourceName, patternType, permission } = acl;
-      if (!["TOPIC", "GROUP", "TRANSACTIONAL_ID"].includes(resourceType)) return false;
-      // A denial may restrict any wider ACL that is copied.
-      if (permission === "DENY" || resourceType === "TRANSACTIONAL_ID") return true;
       const isOne = patternType === "LITERAL" && resourceName !== "*";
-      if (resourceType === "GROUP") return !isOne || isGroup(resourceName);
-      return isOne ? isTopic(resourceName) : selection.topics.length === 0 || covers(acl, copied);
+      // A denial may restrict a wider ACL that is copied.
+      if (resourceType === "GROUP") return !isOne || permission === "DENY" || isGroup(resourceName);
+      if (resourceType !== "TOPIC") return resourceType === "TRANSACTIONAL_ID";
+      if (coversTopic(acl, copied)) return true;
+      if (coversTopic(acl, moved) || coversTopic(acl, own)) return false;
+      return isOne ? isTopic(resourceName) : selection.topics.length === 0;
     },
-    opensOwnTopic: (acl) => acl.resourceType === "TOPIC" && acl.permission === "ALLOW" && covers(acl, own),
+    opensOwnTopic: (acl) => acl.permission === "ALLOW" && coversTopic(acl, own),
+    mayBeInUse: (acl) => (acl.resourceType === "TOPIC" ? coversTopic(acl, moved) : moved.length > 0),
   };
+}
+
+/** After a failover, the ACLs that were copied from the target become the source's to revoke. */
+export async function claimAcls(ends: MirrorEnds, { source, target }: Survey): Promise<void> {
+  const prefix = aclNoteKey(target.clusterId);
+  const keys = await describeMirrors(ends.source, prefix).then(
+    ({ notes }) => [...notes.keys()],
+    // Without this right, no ACLs are copied anyway.
+    (error) => (hasBrokerCode(error, "CLUSTER_AUTHORIZATION_FAILED") ? [] : Promise.reject(error)),
+  );
+  const claimed = keys.map((key) => ({
+    key: aclNoteKey(source.clusterId) + key.slice(prefix.length),
+    value: "",
+  }));
+  await alterMirrors(ends.target, [], claimed);
 }
 
 export async function syncAcls(ends: MirrorEnds, survey: Survey, selection: Selection): Promise<AclPlan> {

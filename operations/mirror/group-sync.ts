@@ -15,9 +15,10 @@ export interface GroupSyncOptions {
   isSelected(groupId: string): boolean;
   /** The copy's last stable offset; undefined for a partition whose offsets must not be copied now. */
   limitOf(partition: TopicPartition): number | undefined;
+  beforeWriting?(): Promise<void>;
   /**
-   * changes: writes what differs. all: also renews the rest, which would expire, and removes offsets that
-   * the source no longer has. final: the same for a promotion, after waiting for open transactions.
+   * changes: writes what differs. all: also removes offsets that the source no longer has. final: also waits
+   * for open transactions, and marks all offsets as those of a promotion.
    */
   readonly scope: "changes" | "all" | "final";
 }
@@ -48,13 +49,14 @@ export async function syncGroups(ends: MirrorEnds, options: GroupSyncOptions): P
   const local = scope === "changes" ? [] : await selectedGroups(ends.target, isSelected);
   const ids = [...new Set([...listed, ...local.map(({ groupId }) => groupId)])];
   const result: GroupSyncResult = { groups: [], changed: [], kept: [], problems: [] };
+  const there = await tryListOffsets(ends.source, ids, {
+    keepsMarks: true,
+    requireStable: scope === "final",
+  });
+  await options.beforeWriting?.();
   while (ids.length > 0) {
     const some = ids.splice(0, groupsPerStep);
     const here = await tryListOffsets(ends.target, some, { keepsMarks: true });
-    const there = await tryListOffsets(ends.source, some, {
-      keepsMarks: true,
-      requireStable: scope === "final",
-    });
     await forEachAtOnce(some, commitsAtOnce, async (id) => {
       try {
         await syncGroup(
@@ -122,13 +124,16 @@ async function syncGroup(
   if (changed.length + same.length > 0) result.groups.push(groupId);
   if (changed.length > 0) ((await commit(changed)) ? result.changed : result.kept).push(groupId);
   if (scope !== "changes")
-    await commit([...same, ...[...present.values()].map((one) => ({ ...one, offset: -1 }))]);
+    await commit([
+      ...(scope === "final" ? same : []),
+      ...[...present.values()].map((one) => ({ ...one, offset: -1 })),
+    ]);
 }
 
 export function keptText(kept: readonly string[]): string {
   return (
     `the offsets of ${someOf(kept)} are not copied, because they have members or commits here. If a group ` +
-    "has moved already, add it to --exclude-groups; otherwise stop and delete it here"
+    "is meant to run here, add it to --exclude-groups; otherwise stop and delete it here"
   );
 }
 

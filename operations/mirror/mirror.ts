@@ -5,17 +5,18 @@
 // unreachable broker does not delay the others, least of all the report.
 import { messageOf } from "../../base/message-of.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { mirrorSilenceMs } from "../../proto/mirror.ts";
+import { mirrorSettings, mirrorSilenceMs } from "../../proto/mirror.ts";
 import { syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
 import { Copier, isSameCopy } from "./copier.ts";
-import { type MirrorEnds, offsetSums, someOf } from "./ends.ts";
+import { type MirrorEnds, someOf } from "./ends.ts";
 import { keptText, syncGroups } from "./group-sync.ts";
+import { LateWrites } from "./late-writes.ts";
 import { changeOf, describeMirrors, tryAlterMirrors } from "./mirror-calls.ts";
 import type { MirroredTopic, PartitionCopy } from "./partition-copy.ts";
 import { notesFor } from "./process-notes.ts";
 import { groupFilter, type Selection, schemasTopic, topicFilter } from "./selection.ts";
-import { type Survey, type SurveyedTopic, surveyTopics } from "./survey.ts";
+import { type Survey, type SurveyedTopic, surveyTopics, topicsLeft } from "./survey.ts";
 import { patienceMs, TopicProgress } from "./topic-progress.ts";
 import { tombstoneMsOf } from "./topic-settings.ts";
 import { growTopics, hasGrown, isFollowed, isStarting, startTopics, syncSettings } from "./topic-sync.ts";
@@ -35,7 +36,7 @@ interface Findings {
 }
 
 const roundsPerSlowRound = 6;
-const groupRenewalMs = 600_000;
+const groupSweepMs = 600_000;
 /** A report writes a metadata record per topic, so a mirror with many topics reports less often. */
 const reportMsPerTopic = 20;
 
@@ -50,9 +51,7 @@ export class Mirror {
   readonly #progress = new WeakMap<readonly PartitionCopy[], TopicProgress>();
   #survey: Survey;
   #rounds = 0;
-  #renewedMs: number;
-  /** Once all its topics have moved, the mirror starts no new ones, and only watches for late writes. */
-  #isOver = false;
+  #sweptMs: number;
 
   /** Rejects if a cluster is unusable, or the schemas conflict. Later failures are retried and reported. */
   static async start(ends: MirrorEnds, options: MirrorOptions): Promise<Mirror> {
@@ -69,26 +68,18 @@ export class Mirror {
       throw error;
     }
     const { refreshMs } = options;
+    const everyRound = (): number => refreshMs;
     const slowMs = (): number => roundsPerSlowRound * refreshMs;
+    const lateWrites = new LateWrites();
     const reportMs = (): number =>
       Math.min(mirrorSilenceMs / 4, Math.max(refreshMs, reportMsPerTopic * mirror.copier.topics.size));
-    void mirror.#repeat(
-      "topics",
-      () => refreshMs,
-      () => mirror.#syncTopics(),
-    );
-    void mirror.#repeat(
-      "groups",
-      () => refreshMs,
-      () => mirror.#syncGroups(),
-    );
+    void mirror.#repeat("topics", everyRound, () => mirror.#syncTopics());
+    void mirror.#repeat("groups", everyRound, () => mirror.#syncGroups());
     void mirror.#repeat("report", reportMs, () => mirror.#report());
-    void mirror.#repeat(
-      "comparison",
-      () => refreshMs,
-      () => mirror.#compareDoubtful(),
-    );
-    void mirror.#repeat("late writes", slowMs, () => mirror.#findLateWrites());
+    void mirror.#repeat("comparison", everyRound, () => mirror.#compareDoubtful());
+    void mirror.#repeat("late writes", slowMs, async () => ({
+      problems: await lateWrites.find(ends, mirror.#survey.topics),
+    }));
     return mirror;
   }
 
@@ -96,7 +87,7 @@ export class Mirror {
     this.#ends = ends;
     this.#options = options;
     this.#survey = survey;
-    this.#renewedMs = ends.env.clock.monotonicMs() - groupRenewalMs + patienceMs;
+    this.#sweptMs = ends.env.clock.monotonicMs() - groupSweepMs + patienceMs;
     this.copier = new Copier(ends, options.bytesPerSecond);
   }
 
@@ -144,12 +135,11 @@ export class Mirror {
     let survey = await this.#resurvey(isSlowRound ? undefined : this.#survey);
     const withAction = (action: string): SurveyedTopic[] =>
       survey.topics.filter((one) => one.action === action);
-    const wasOver = this.#isOver;
-    const hasMoved = withAction("moved").some(({ name }) => this.copier.topics.has(name));
-    this.#isOver = withAction("copy").length === 0 && (wasOver || hasMoved);
-    if (this.#isOver && !wasOver)
-      onMessage("info", "all topics have moved; the mirror now only watches the source for late writes");
-    const isStart = !this.#isOver && survey.topics.some(isStarting);
+    const moved = withAction("moved")
+      .map(({ name }) => name)
+      .filter((name) => this.copier.topics.has(name));
+    if (moved.length > 0) onMessage("info", `moved here, and now watched for late writes: ${someOf(moved)}`);
+    const isStart = survey.topics.some(isStarting);
     const isDue = (job: string): boolean => isSlowRound || isStart || this.#failingSinceMs.has(job);
     // ACLs come before the records that they protect.
     if (isDue("ACLs"))
@@ -170,28 +160,50 @@ export class Mirror {
     this.copier.follow(withAction("copy").map(copiedPart));
     for (const { name, reason } of withAction("conflict"))
       problems.push(`topic ${name} is not copied: ${reason}`);
-    const unstarted = this.#isOver ? survey.topics.filter(isStarting).map(({ name }) => name) : [];
-    const notes = unstarted.length > 0 ? [`restart the mirror to copy ${someOf(unstarted)}`] : [];
-    return {
-      problems,
-      notes: survey.topics.length > 0 ? notes : ["the source has no topic to copy that this user may see"],
-    };
+    const sealed = withAction("copy").filter(
+      ({ settings }) => settings?.values.get(mirrorSettings.state) === "READ_ONLY",
+    );
+    if (sealed.length > 0)
+      problems.push(
+        `read-only at the source: ${someOf(sealed.map(({ name }) => name))}. Finish their promotion, or, ` +
+          "if they have moved elsewhere, use `ottla mirror recover` and `run` with that cluster as --from",
+      );
+    return { problems, notes: topicsLeft(survey, selection) };
   }
 
   async #syncGroups(): Promise<Findings> {
     if (this.copier.topics.size === 0) return {};
     const nowMs = this.#ends.env.clock.monotonicMs();
-    const isRenewal = nowMs - this.#renewedMs >= groupRenewalMs;
+    const isSweep = nowMs - this.#sweptMs >= groupSweepMs;
     const { kept, problems } = await syncGroups(this.#ends, {
       isSelected: groupFilter(this.#options.selection),
-      scope: isRenewal ? "all" : "changes",
+      scope: isSweep ? "all" : "changes",
+      beforeWriting: () => this.#awaitRecords(),
       limitOf: ({ topic, partition }) => {
         const copy = this.copier.topics.get(topic)?.[partition];
         return copy?.isChecked ? copy.target.stable : undefined;
       },
     });
-    if (isRenewal) this.#renewedMs = nowMs;
-    return { problems, notes: kept.length === 0 ? [] : [keptText(kept)] };
+    if (isSweep) this.#sweptMs = nowMs;
+    return { problems: kept.length === 0 ? problems : [...problems, keptText(kept)] };
+  }
+
+  /**
+   * A group's offset must not arrive before what the group has written to other topics, or a failover would
+   * skip that work. First copies and partitions whose trouble is reported are not waited for.
+   */
+  async #awaitRecords(): Promise<void> {
+    const { clock } = this.#ends.env;
+    const { signal } = this.#abort;
+    const readMs = clock.monotonicMs();
+    const isAwaited = ({ hasCaughtUp, caughtUpMs, trouble }: PartitionCopy): boolean =>
+      hasCaughtUp &&
+      caughtUpMs < readMs &&
+      (trouble === null || clock.monotonicMs() - trouble.sinceMs < patienceMs);
+    while (this.copier.topics.values().some((copies) => copies.some(isAwaited))) {
+      await sleep(clock, 100, signal);
+      signal.throwIfAborted();
+    }
   }
 
   #progressOf(copies: readonly PartitionCopy[]): TopicProgress {
@@ -265,26 +277,6 @@ export class Mirror {
       }
     }
     return { problems };
-  }
-
-  /** Nothing can make Apache Kafka read-only, so a forgotten producer may still write there. */
-  async #findLateWrites(): Promise<Findings> {
-    const promoted = this.#survey.topics.filter(
-      (one) => one.action === "moved" && one.target!.mirror!.state === "PROMOTED",
-    );
-    const sums = await offsetSums(
-      this.#ends.source,
-      promoted.map(({ source }) => source!),
-      "end",
-    );
-    const late = promoted.filter(({ name, target }) => sums.get(name)! > target!.mirror!.sourceEnd);
-    return {
-      problems: late.map(({ name, target }) => {
-        const since = new Date(target!.mirror!.sinceMs).toISOString();
-        const remedy = "These records are not copied: move their producer here, and send them again";
-        return `topic ${name} was written to at the source after its promotion at ${since}. ${remedy}`;
-      }),
-    };
   }
 }
 

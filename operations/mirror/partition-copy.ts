@@ -82,6 +82,11 @@ export class PartitionCopy {
     return this.isAligned && this.#unchecked === null;
   }
 
+  /** False during the first copy. */
+  get hasCaughtUp(): boolean {
+    return this.topic.mirror.caughtUpMs > 0 || this.caughtUpMs >= 0;
+  }
+
   get fetchOffset(): number {
     return this.#unchecked === null ? Math.max(this.#position, this.source.start) : this.#position - 1;
   }
@@ -150,8 +155,7 @@ export class PartitionCopy {
 
   appended({ expectedEnd, records, end }: Write, log: LogState): void {
     const offsets = log.logEndOffset - expectedEnd;
-    const hasBegun =
-      this.target.end > this.target.start || this.topic.mirror.caughtUpMs > 0 || this.caughtUpMs >= 0;
+    const hasBegun = this.target.end > this.target.start || this.hasCaughtUp;
     if (records !== null) {
       this.copied.bytes += records.length;
       this.copied.offsets += offsets;

@@ -7,8 +7,8 @@ import { topicPartitionKey } from "../../client/topic-partition.ts";
 import { planAcls } from "./acl-sync.ts";
 import { type MirrorEnds, offsetSums, someOf } from "./ends.ts";
 import { groupsOfTopics } from "./group-sync.ts";
-import { groupFilter, matcher, type Selection, topicFilter, whyOnlyByName } from "./selection.ts";
-import { type Survey, surveyTopics, type TopicAction } from "./survey.ts";
+import { groupFilter, type Selection, topicFilter } from "./selection.ts";
+import { surveyTopics, type TopicAction, topicsLeft } from "./survey.ts";
 import { copiedSettings } from "./topic-settings.ts";
 import { isFollowed, isStarting } from "./topic-sync.ts";
 
@@ -87,21 +87,6 @@ export async function planMirror(ends: MirrorEnds, selection: Selection): Promis
       .filter(({ reason }) => reason !== "")
       .map(({ name, reason }) => `topic ${name}: ${reason}`),
   };
-}
-
-function topicsLeft(survey: Survey, selection: Selection): string[] {
-  const names = [...survey.source.topics.keys()];
-  const isSelected = topicFilter(selection);
-  const isExcluded = matcher(selection.excludeTopics);
-  const isWanted = matcher(selection.topics.length === 0 ? [".*"] : selection.topics);
-  const unnamed = names.filter((name) => isWanted(name) && !isExcluded(name) && !isSelected(name));
-  const unused = selection.topics.filter((pattern) => !names.some(matcher([pattern])));
-  return [
-    ...unnamed.map(
-      (name) => `topic ${name}: ${whyOnlyByName(name)}, so it is copied only if --topics names it`,
-    ),
-    ...unused.map((pattern) => `--topics ${pattern} matches no topic that this user may see`),
-  ];
 }
 
 /** No API reveals passwords, and quotas depend on the cluster's size. */

@@ -6,11 +6,12 @@ import { hasBrokerCode, hasClientCode } from "../../client/errors.ts";
 import { topicPartitionKey } from "../../client/topic-partition.ts";
 import { isCopy, isReadOnly } from "../../proto/mirror.ts";
 import type { Acl } from "../../proto/security/acl.ts";
-import { aclNoteKey, syncAcls } from "./acl-sync.ts";
+import { aclNoteKey, aclsText, coversTopic, syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
 import { Copier } from "./copier.ts";
 import { clusterTopics, type MirrorEnds, offsetsOf, partitionsOf, someOf } from "./ends.ts";
 import { type GroupSyncOptions, groupsOfTopics, keptText, syncGroups } from "./group-sync.ts";
+import { LateWrites } from "./late-writes.ts";
 import { copiedPart } from "./mirror.ts";
 import {
   alterMirrors,
@@ -21,7 +22,7 @@ import {
   tryAlterMirrors,
 } from "./mirror-calls.ts";
 import { bySelection } from "./process-notes.ts";
-import { groupFilter, named, type Selection } from "./selection.ts";
+import { groupFilter, named, type Selection, schemasTopic, whyOnlyByName } from "./selection.ts";
 import { type Survey, type SurveyedTopic, surveyTopics } from "./survey.ts";
 import { failedText, mayHaveMissedTombstones } from "./topic-progress.ts";
 import { tombstoneMsOf } from "./topic-settings.ts";
@@ -68,7 +69,18 @@ export class Promotion {
       throw new Error(
         `topic ${lost.name}: ${lost.reason || failedText(lost.name, "the source's topic is gone")}`,
       );
-    return new Promotion(ends, options, survey, topics);
+    const promotion = new Promotion(ends, options, survey, topics);
+    const schemas = known.filter(({ name }) => name === schemasTopic);
+    for (const text of await new LateWrites().find(ends, schemas)) options.onMessage(`warning: ${text}`);
+    // Two writable registries would give the same ids to different schemas.
+    const isPartial = promotion.leftBehind.some((name) => !name.startsWith("_") && !whyOnlyByName(name));
+    if (options.topics.length === 0 && isPartial && schemas[0]?.action === "copy") {
+      promotion.#topics = topics.filter(({ name }) => name !== schemasTopic);
+      options.onMessage(
+        `the registry stays a read-only mirror; promote ${schemasTopic} after the last topic`,
+      );
+    }
+    return promotion;
   }
 
   private constructor(ends: MirrorEnds, options: PromotionOptions, survey: Survey, topics: SurveyedTopic[]) {
@@ -145,6 +157,16 @@ export class Promotion {
       for (const note of notes) this.#options.onMessage(note);
       acls.push(wanted);
     }
+    const names = this.#topics.map(({ name }) => name);
+    // Operators use such denials to stop the source's producers.
+    const denials = acls
+      .flat()
+      .filter(
+        (acl) =>
+          acl.permission === "DENY" && ["WRITE", "ALL"].includes(acl.operation) && coversTopic(acl, names),
+      );
+    if (denials.length > 0)
+      this.#options.onMessage(`warning: copied ACLs deny writes here too, for ${aclsText(denials)}`);
     return acls.flat();
   }
 
@@ -264,6 +286,12 @@ export class Promotion {
       const { topics: known, nowMs } = await describeMirrors(source);
       const mirrors = new Map(known.map(({ name, mirror }) => [name, mirror]));
       const all = this.#topics.map((one) => ({ ...one.source!, mirror: mirrors.get(one.name) }));
+      const gone = all.find(
+        ({ mirror }) =>
+          mirror?.state === "READ_ONLY" && mirror.sourceClusterId !== this.#survey.target.clusterId,
+      );
+      if (gone !== undefined)
+        throw new Error(`topic ${gone.name} has already moved to cluster ${gone.mirror!.sourceClusterId}`);
       const writable = all.filter(({ mirror }) => !isReadOnly(mirror));
       const sealed = { state: "READ_ONLY", sinceMs: nowMs, sourceClusterId: this.#survey.target.clusterId };
       this.#undo = writable.map((one) => ({ ...changeOf(one, {}), expectedState: sealed.state }));

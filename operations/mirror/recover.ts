@@ -6,14 +6,22 @@ import { hasBrokerCode } from "../../client/errors.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { type ReadRecord, readRecords } from "../../proto/batch/read.ts";
-import { isCopy } from "../../proto/mirror.ts";
+import { deletedNoteKey, isCopy, isReadOnly } from "../../proto/mirror.ts";
+import { claimAcls } from "./acl-sync.ts";
 import { compareTopic } from "./compare.ts";
 import { type MirrorEnds, offsetsOf, partitionsOf } from "./ends.ts";
 import { LogCursor } from "./log-cursor.ts";
 import { alterMirrors, changeOf, describeMirrors, logsInState } from "./mirror-calls.ts";
 import { bySelection } from "./process-notes.ts";
 import { named } from "./selection.ts";
-import { areRelated, newMirror, type Survey, type SurveyedTopic, surveyTopics } from "./survey.ts";
+import {
+  areRelated,
+  hasTakenOver,
+  newMirror,
+  type Survey,
+  type SurveyedTopic,
+  surveyTopics,
+} from "./survey.ts";
 import { creationOf } from "./topic-sync.ts";
 
 export interface DivergedRange extends TopicPartition {
@@ -32,11 +40,13 @@ export type SaveRecords = (batches: AsyncIterable<SavedRecord[]>) => Promise<voi
 /** Without patterns, the topics that a mirror cannot copy. Topics that are in use here have to be named. */
 export async function planRecovery(ends: MirrorEnds, patterns: readonly string[]): Promise<Survey> {
   const survey = await surveyTopics(ends, () => true);
-  const actions = patterns.length === 0 ? ["conflict"] : ["conflict", "copy", "moved"];
-  const possible = survey.topics.filter(
-    (one) =>
-      one.settings && (one.action === "failed" || (actions.includes(one.action) && areRelated(one, survey))),
-  );
+  const possible = survey.topics.filter((one) => {
+    const { action, settings, target } = one;
+    if (settings === undefined || action === "reverse" || action === "return") return false;
+    if (action === "failed" || (action === "deleted" && target === undefined)) return true;
+    const isIdle = action === "conflict" && (isReadOnly(target?.mirror) || hasTakenOver(one, survey));
+    return areRelated(one, survey) && (isIdle || patterns.length > 0);
+  });
   return {
     ...survey,
     topics: named(possible, patterns, "a failed or diverged copy of a topic that the source has"),
@@ -50,6 +60,7 @@ export async function findDivergence(
   survey: Survey,
   onProgress?: (share: number) => void,
 ): Promise<DivergedRange[] | null> {
+  if (topic.target === undefined) return null;
   const isRelated = areRelated(topic, survey);
   const compared = isRelated ? await compareTopic(ends, { ...topic, action: "failed" }, onProgress) : [];
   const partitions = partitionsOf([topic.target!]);
@@ -79,7 +90,14 @@ export async function recoverTopic(
   { save, onProgress }: { save: SaveRecords; onProgress?: (share: number) => void },
 ): Promise<DivergedRange[] | null> {
   const { target } = ends;
-  const present = topic.target!;
+  const present = topic.target;
+  if (present === undefined) {
+    const key = deletedNoteKey(topic.name, survey.source.clusterId, topic.source!.topicId);
+    await alterMirrors(target, [], [{ key, value: null }]);
+    return null;
+  }
+  // ACLs belong to the whole cluster, so this is needed only once.
+  if (topic === survey.topics.find((one) => hasTakenOver(one, survey))) await claimAcls(ends, survey);
   const now = async (): Promise<Survey> => ({ ...survey, mirrors: await describeMirrors(target) });
   const problem = `its recovery has not finished. Run \`ottla mirror recover ${topic.name}\` again`;
   const entry = isCopy(present.mirror) ? present.mirror! : newMirror(topic, await now());

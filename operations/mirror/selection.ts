@@ -34,7 +34,9 @@ export function matcher(patterns: readonly string[]): (name: string) => boolean 
 /** Why a topic is copied only if it is named exactly; null for most topics. */
 export function whyOnlyByName(name: string): string | null {
   if (name.startsWith("__")) return "it is internal";
-  return /connect.*[-_.]configs?$/.test(name) ? "Connect's configurations may hold passwords" : null;
+  return /(connect|debezium).*[-_.]configs?$/.test(name)
+    ? "Connect's configurations may hold passwords"
+    : null;
 }
 
 export function topicFilter({ topics, excludeTopics }: Selection): (name: string) => boolean {

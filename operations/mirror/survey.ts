@@ -1,16 +1,30 @@
 // shell: compares the topics of both clusters, and decides what a mirror does with each. It changes nothing.
 import { compareText } from "../../base/text.ts";
-import { isCopy, mirrorSettings, type TopicMirror } from "../../proto/mirror.ts";
-import { type ClusterTopics, clusterTopics, type ListedTopic, type MirrorEnds, offsetSums } from "./ends.ts";
+import {
+  deletedNoteKey,
+  deletedNotePrefix,
+  isCopy,
+  mirrorSettings,
+  type TopicMirror,
+} from "../../proto/mirror.ts";
+import { canaryTopic } from "../tool-topics.ts";
+import {
+  type ClusterTopics,
+  clusterTopics,
+  type ListedTopic,
+  type MirrorEnds,
+  offsetSums,
+  someOf,
+} from "./ends.ts";
 import { describeMirrors, type Mirrors } from "./mirror-calls.ts";
-import { schemasTopic } from "./selection.ts";
+import { matcher, type Selection, schemasTopic, topicFilter, whyOnlyByName } from "./selection.ts";
 import { originsIn, readSettings, type TopicSettings } from "./topic-settings.ts";
 
 /**
  * create: the target lacks it. adopt: the target has an empty topic of that name. return: it has moved from
  * the target to the source, and the old topic becomes the copy. copy: it is being mirrored. moved: it was
- * promoted or failed over. reverse: the source's topic is a copy of the target's. failed and conflict need
- * an operator.
+ * promoted or failed over. deleted: it has moved, and was then deleted at the target. reverse: the source's
+ * topic is a copy of the target's. failed and conflict need an operator.
  */
 export type TopicAction =
   | "create"
@@ -18,6 +32,7 @@ export type TopicAction =
   | "return"
   | "copy"
   | "moved"
+  | "deleted"
   | "reverse"
   | "failed"
   | "conflict";
@@ -52,6 +67,7 @@ export async function surveyTopics(
       `both addresses lead to a cluster with the id ${source.clusterId}; a mirror needs two ids`,
     );
   const mirrors = await describeMirrors(ends.target);
+  const deleted = (await describeMirrors(ends.target, deletedNotePrefix)).notes;
   const mirrored = new Map(mirrors.topics.map((one) => [one.name, one]));
   const copies = mirrors.topics.filter(
     ({ mirror }) => isCopy(mirror) && mirror.sourceClusterId === source.clusterId,
@@ -78,6 +94,12 @@ export async function surveyTopics(
       settings: settings instanceof Error ? undefined : settings,
       target: mirrored.get(name) ?? target.topics.get(name),
     };
+    if (
+      topic.source &&
+      !mirrored.has(name) &&
+      deleted.has(deletedNoteKey(name, source.clusterId, topic.source.topicId))
+    )
+      return { ...topic, action: "deleted", reason: "" };
     const unread = settings instanceof Error ? settings.message : "";
     const [action, reason = ""] = decide(topic, { source, target }, unread);
     return { ...topic, action, reason };
@@ -102,10 +124,9 @@ function decide(topic: Facts, clusters: Clusters, unread: string): [TopicAction,
   const state = settings.values.get(mirrorSettings.state) ?? "";
   if (isCopy({ state }) && origins.at(-1)?.startsWith(`${clusters.target.clusterId}:`)) return ["reverse"];
   if (target === undefined) return ["create"];
-  // Each move adds an origin, so the longer list belongs to the topic that took over last.
-  const hasTakenOver = areRelated(topic, clusters) && origins.length > (mirror?.origins.length ?? 0);
-  if (hasTakenOver && mirror?.state === "READ_ONLY") return ["return"];
-  if (isOfSource && !hasTakenOver && mirror.state !== "READ_ONLY") return ["moved"];
+  const isBehind = hasTakenOver(topic, clusters);
+  if (isBehind && mirror?.state === "READ_ONLY") return ["return"];
+  if (isOfSource && !isBehind && mirror.state !== "READ_ONLY") return ["moved"];
   if (areRelated(topic, clusters))
     return [
       "conflict",
@@ -113,6 +134,12 @@ function decide(topic: Facts, clusters: Clusters, unread: string): [TopicAction,
     ];
   const isFree = mirror === undefined || isOfSource;
   return isFree && target.partitions <= source.partitions ? ["adopt"] : ["conflict", takenText(name)];
+}
+
+/** True if the source's topic is the later one. Each move adds an origin, so it has the longer list. */
+export function hasTakenOver(topic: Facts, clusters: Clusters): boolean {
+  const { settings, target } = topic;
+  return areRelated(topic, clusters) && originsIn(settings!).length > (target!.mirror?.origins.length ?? 0);
 }
 
 /** True if one topic is a copy of the other, or both are copies of a third. */
@@ -138,4 +165,23 @@ export function newMirror({ source, settings }: SurveyedTopic, survey: Survey): 
   const progress = { reportedMs: nowMs, caughtUpMs: 0, lag: -1, missed: 0, problem: "", sourceEnd: -1 };
   const from = { sourceClusterId: clusterId, sourceTopicId: source!.topicId, origins };
   return { state: "MIRRORING", sinceMs: nowMs, ...from, ...progress };
+}
+
+/** Why topics that the user may expect are not copied, unless that is a conflict. */
+export function topicsLeft(survey: Survey, selection: Selection): string[] {
+  const names = [...survey.source.topics.keys()];
+  const isSelected = topicFilter(selection);
+  const isExcluded = matcher(selection.excludeTopics);
+  const isWanted = matcher(selection.topics.length === 0 ? [".*"] : selection.topics);
+  const unnamed = names.filter(
+    (name) => isWanted(name) && !isExcluded(name) && !isSelected(name) && name !== canaryTopic,
+  );
+  const unused = selection.topics.filter((pattern) => !names.some(matcher([pattern])));
+  const deleted = someOf(survey.topics.filter(({ action }) => action === "deleted").map(({ name }) => name));
+  return [
+    ...unnamed.map((name) => `topic ${name} is copied only if --topics names it: ${whyOnlyByName(name)}`),
+    ...unused.map((pattern) => `--topics ${pattern} matches no topic that this user may see`),
+    ...(names.length === 0 ? ["the source has no topic that this user may see"] : []),
+    ...(deleted ? [`deleted here after moving: ${deleted}. \`ottla mirror recover\` copies them again`] : []),
+  ];
 }

@@ -34,7 +34,7 @@ it("shows a mirror, and says when it has stopped", {
 
   await mirror.stop();
   await ageMirrors({ bootstrap });
-  await page.getByText("no mirror process is copying it").waitFor();
+  await page.getByText("no mirror process is running").waitFor();
   await tab.check("mirror-stopped");
   await tab.go("topic?name=orders");
   await page.getByText("Read-only mirror.").waitFor();

@@ -7,9 +7,10 @@ import { syncAcls } from "../../operations/mirror/acl-sync.ts";
 import { everything } from "../../operations/mirror/selection.ts";
 import { surveyTopics } from "../../operations/mirror/survey.ts";
 import { copiedOffsetEpoch, producerIdShift } from "../../proto/mirror.ts";
-import type { Acl } from "../../proto/security/acl.ts";
 import type { VirtualBrokers } from "../support/virtual-brokers.ts";
 import {
+  acl,
+  authorizer,
   commit,
   committed,
   create,
@@ -31,21 +32,6 @@ async function withRecords(options: Parameters<typeof TwoClusters.start>[0] = {}
 
 const deleteBefore = (cluster: VirtualBrokers, before: number) =>
   cluster.run(cluster.admin.deleteRecords([{ topic: "t", partition: 0, before }]));
-
-const authorizer = {
-  "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-  "super.users": "User:ANONYMOUS",
-};
-const acl = (name: string, more: Partial<Acl> = {}): Acl => ({
-  principal: `User:${name}`,
-  host: "*",
-  operation: "WRITE",
-  permission: "ALLOW",
-  resourceType: "TOPIC",
-  resourceName: "t",
-  patternType: "LITERAL",
-  ...more,
-});
 
 it("1. a new producer with the id of a copied one loses nothing", async () => {
   const { pair, target } = await withRecords();

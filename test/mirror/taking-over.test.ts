@@ -79,17 +79,18 @@ it("has one writer at a time, there and back", async () => {
   await expect(writeInTransaction(target, "x")).rejects.toThrow("read-only mirror");
   await pair.run(target.admin.fenceProducers(["x"]));
   await write(source, ["c"]);
+  await commit(source, 2, "stays");
+  await pair.mirror({ excludeGroups: ["stays"] });
   await pair.promote();
   await expect(write(source, ["x"])).rejects.toThrow("has moved it to cluster");
   await write(target, ["d"]);
   await commit(target, 4);
-  await pair.mirror();
   await back.mirrorOnce();
   await back.promote();
   await write(source, ["e"]);
   await pair.caughtUp();
   expect(await read(target)).toEqual(["0:a", "1:b", "2:c", "3:d", "4:e"]);
-  expect(await committed(source)).toBe(4);
+  expect([await committed(source), await committed(source, "stays")]).toEqual([4, 2]);
 });
 
 it("promotes nothing while a consumer or a transaction runs, and leaves the source writable", async () => {
@@ -110,9 +111,7 @@ it("reports late writes at a source that cannot be made read-only", async () => 
   await pair.mirror();
   expect(await pair.promote()).toMatchObject({ isSourceReadOnly: false });
   await write(source, ["late"]);
-  await source.until("it is reported", () =>
-    pair.messages.some((text) => text.includes("after its promotion")),
-  );
+  await source.until("it is reported", () => pair.messages.some((text) => text.includes("after it moved")));
 });
 
 it("fails over without the source, and saves what only the old cluster has", async () => {

@@ -11,6 +11,7 @@ import { planRecovery, recoverTopic } from "../../operations/mirror/recover.ts";
 import { everything, type Selection } from "../../operations/mirror/selection.ts";
 import { surveyTopics } from "../../operations/mirror/survey.ts";
 import { buildBatch, emptyBatch } from "../../proto/batch/build.ts";
+import type { Acl } from "../../proto/security/acl.ts";
 import { whyNotCopied } from "../../services/config/topic-settings.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
@@ -77,7 +78,7 @@ export class TwoClusters {
   async mirrorOnce(topic = "t"): Promise<void> {
     const stop = await this.mirror();
     await this.caughtUp(topic);
-    await this.source.world.runFor(3_000);
+    await this.source.world.runFor(5_000);
     stop();
   }
 
@@ -197,3 +198,18 @@ export async function restart(cluster: VirtualBrokers): Promise<void> {
     cluster.nodes.every(({ running }) => running?.notReady().length === 0),
   );
 }
+
+export const authorizer = {
+  "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+  "super.users": "User:ANONYMOUS",
+};
+export const acl = (name: string, more: Partial<Acl> = {}): Acl => ({
+  principal: `User:${name}`,
+  host: "*",
+  operation: "WRITE",
+  permission: "ALLOW",
+  resourceType: "TOPIC",
+  resourceName: "t",
+  patternType: "LITERAL",
+  ...more,
+});

@@ -43,7 +43,7 @@ it("shows a mirror's health without making the cluster unhealthy", { timeout: 18
   const { code, out } = await ottla(status);
   expect(code).toBe(0);
   expect(out).toContain("1 topic, 1 failing, caught up 1 h ago, last report 1 h ago with lag 0\n");
-  expect(out).toContain("mirror problem: orders: no mirror process is copying it");
+  expect(out).toContain("mirror problem: orders: no mirror process is running");
   for (const { http } of brokers) expect((await fetch(`http://${http}/healthz`)).status).toBe(200);
   await target.cluster.kill(1);
   await expect.poll(series, patient).toEqual(expected("3\\d{3}", 1));

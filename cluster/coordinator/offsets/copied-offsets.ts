@@ -16,10 +16,22 @@ export function mayReplace(
   mirror: TopicMirror,
 ): boolean {
   if (!isCopy(mirror)) return false;
-  // On the way back, the groups' own offsets date from before the topic became a mirror.
-  if (stored === undefined || stored.committedAtMs < mirror.sinceMs) return true;
-  if (!isCopiedEpoch(stored.leaderEpoch)) return false;
+  if (stored === undefined) return true;
+  // On the way back, the groups' own offsets date from before the topic became a copy. Those that are ahead
+  // belong to groups that have stayed here.
+  const isEarlier = stored.committedAtMs < mirror.sinceMs;
+  if (!isCopiedEpoch(stored.leaderEpoch)) return isEarlier && copy.offset >= stored.offset;
+  if (isEarlier) return true;
   if (stored.leaderEpoch === copiedOffsetEpoch.running || copy.leaderEpoch === copiedOffsetEpoch.final)
     return true;
   return copy.offset > stored.offset || copy.committedAtMs - stored.committedAtMs > promotionMs;
+}
+
+/** A copied offset ages only once its topic is writable, so that a backup keeps it. */
+export function agesFromMs(
+  { leaderEpoch, committedAtMs }: StoredOffset,
+  mirror: TopicMirror | undefined,
+): number {
+  if (mirror === undefined || !isCopiedEpoch(leaderEpoch)) return committedAtMs;
+  return isCopy(mirror) ? Number.POSITIVE_INFINITY : Math.max(committedAtMs, mirror.sinceMs);
 }

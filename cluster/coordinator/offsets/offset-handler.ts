@@ -290,7 +290,12 @@ export class OffsetHandler {
   #findExpired(group: GroupImage, wallMs: number): readonly WrittenRecord[] {
     const { groupId, consumer, offsets, pendingOffsets } = group;
     const retentionMs = this.#context.settings.offsetsRetentionMs;
-    const records = expireOffsets(group, this.#expiryRuleOf(group), { retentionMs, wallMs });
+    const records = expireOffsets(
+      group,
+      this.#expiryRuleOf(group),
+      { retentionMs, wallMs },
+      this.#context.image().mirrors,
+    );
     let offsetCount = 0;
     for (const { size } of offsets.values()) offsetCount += size;
     if (offsetCount > records.length || pendingOffsets.size > 0) return records;

@@ -7,7 +7,7 @@ import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { TopicMirror } from "../../../proto/mirror.ts";
 import type { GroupImage, OffsetRecord, StoredOffset } from "../state/group-image.ts";
-import { isCopiedEpoch, mayReplace } from "./copied-offsets.ts";
+import { agesFromMs, isCopiedEpoch, mayReplace } from "./copied-offsets.ts";
 
 /** The error code of each partition in a request, by topic. */
 export interface OffsetResults {
@@ -186,12 +186,14 @@ export function expireOffsets(
   group: GroupImage,
   rule: ExpiryRule,
   { retentionMs, wallMs }: { readonly retentionMs: number; readonly wallMs: number },
+  mirrors?: ReadonlyMap<Uuid, TopicMirror>,
 ): OffsetRecord[] {
   if (rule.kind === "none") return [];
   const { groupId, offsets } = group;
   const pending = pendingPartitions(group);
-  const isExpired = ({ committedAtMs, expiresAtMs }: StoredOffset): boolean => {
-    if (expiresAtMs >= 0) return expiresAtMs <= wallMs;
+  const isExpired = (stored: StoredOffset): boolean => {
+    if (stored.expiresAtMs >= 0) return stored.expiresAtMs <= wallMs;
+    const committedAtMs = agesFromMs(stored, mirrors?.get(stored.topicId ?? ""));
     const sinceMs = rule.kind === "emptySince" ? Math.max(rule.sinceMs, committedAtMs) : committedAtMs;
     return sinceMs + retentionMs <= wallMs;
   };

@@ -1,0 +1,94 @@
+// test: what the old cluster may still change once some topics have moved, and what a failover finds.
+import { expect, it } from "vitest";
+import { acl, authorizer, commit, committed, create, read, TwoClusters, write } from "./two-clusters.ts";
+
+async function withTwoTopics(settings = {}) {
+  const pair = await TwoClusters.start({ settings });
+  for (const name of ["t", "u"]) await create(pair.source, {}, name);
+  await write(pair.source, ["a", "b"]);
+  return { pair, source: pair.source, target: pair.target };
+}
+
+it("leaves the rights on a promoted topic to its new cluster", async () => {
+  const { pair, source, target } = await withTwoTopics(authorizer);
+  const onOther = acl("shop", { resourceName: "u" });
+  await pair.run(source.admin.createAcls([acl("shop"), acl("former"), onOther]));
+  await pair.mirrorOnce();
+  await pair.promote({ topics: ["t"] });
+  await pair.run(source.admin.deleteAcls([acl("shop"), onOther]));
+  await pair.run(source.admin.createAcls([acl("*", { permission: "DENY" })]));
+  await pair.run(target.admin.deleteAcls([acl("former")]));
+  await pair.mirrorOnce("u");
+  expect(await pair.run(target.admin.describeAcls())).toEqual([acl("shop")]);
+});
+
+it.each(["promote", "failOver"] as const)("revokes a right at the old cluster after %s", async (how) => {
+  const { pair, source, target } = await withTwoTopics(authorizer);
+  await pair.run(source.admin.createAcls([acl("shop"), acl("former")]));
+  await pair.mirrorOnce();
+  await pair[how]();
+  await pair.run(target.admin.deleteAcls([acl("former")]));
+  const back = new TwoClusters(target, source);
+  if (how === "failOver") await back.recover();
+  await back.mirrorOnce();
+  expect(await pair.run(source.admin.describeAcls())).toEqual([acl("shop")]);
+});
+
+it("brings a topic that was deleted after its move back only on request", async () => {
+  const { pair, target } = await withTwoTopics();
+  await pair.mirrorOnce();
+  await pair.promote({ topics: ["t"] });
+  await pair.run(target.admin.deleteTopics(["t"]));
+  await pair.mirrorOnce("u");
+  expect(await pair.run(pair.entry())).toBeUndefined();
+  await pair.recover();
+  await pair.mirrorOnce();
+  expect(await read(target)).toEqual(["0:a", "1:b"]);
+});
+
+it("keeps the schemas a mirror until the last topics move", async () => {
+  const { pair, source } = await withTwoTopics();
+  await create(source, {}, "_schemas");
+  for (const [topic, state] of [
+    ["t", "MIRRORING"],
+    ["u", "PROMOTED"],
+  ] as const) {
+    await pair.mirror({ topics: [topic] });
+    await pair.caughtUp(topic);
+    await pair.promote();
+    expect(await pair.run(pair.entry("_schemas"))).toMatchObject({ state });
+  }
+});
+
+it("reports a source that has moved elsewhere, and follows it there", async () => {
+  const { pair, source, target } = await withTwoTopics();
+  const backup = new TwoClusters(source, await source.startAnother("b", 1));
+  await pair.mirrorOnce();
+  await pair.promote();
+  await backup.mirrorOnce();
+  expect(backup.messages.join()).toContain("read-only at the source: t, u");
+  await expect(backup.promote()).rejects.toThrow("has already moved");
+  await write(target, ["c"]);
+  const following = new TwoClusters(target, backup.target);
+  expect(await following.recover()).toBeNull();
+  await following.mirrorOnce();
+  expect(await read(backup.target)).toEqual(["0:a", "1:b", "2:c"]);
+});
+
+it("copies no offset before the results of its records, and lets none expire in a backup", async () => {
+  const { pair, source, target } = await withTwoTopics({
+    "offsets.retention.minutes": 1,
+    "offsets.retention.check.interval.ms": 1_000,
+  });
+  await commit(source, 1);
+  await pair.mirrorOnce();
+  await write(source, Array(20).fill("x".repeat(20_000)), "u");
+  await commit(source, 2);
+  const stop = await pair.mirror({}, 20_000);
+  await source.world.runFor(10_000);
+  stop();
+  await source.world.runFor(70_000);
+  await pair.failOver();
+  await source.world.runFor(5_000);
+  expect(await committed(target)).toBe(1);
+});
