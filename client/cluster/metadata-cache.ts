@@ -128,6 +128,12 @@ export class MetadataCache {
     return true;
   }
 
+  /** Makes the next response count, even if it has an older epoch for this partition. */
+  forgetEpoch(name: string, partition: number): void {
+    const known = this.partition(name, partition);
+    if (known !== null) known.leaderEpoch = -1;
+  }
+
   forget(name: string): void {
     this.#topics.delete(name);
     this.#errors.delete(name);

@@ -11,6 +11,8 @@ const fetchBytesTotal = 8 * 1024 * 1024;
 const fetchBytesMax = 2 * 1024 * 1024;
 const fetchBytesMin = 16 * 1024;
 const rerouteMs = 500;
+/** After failing for this long, a partition accepts older leader epochs, as a restored cluster has them. */
+const epochTrustMs = 10_000;
 /** After a pause, a throttled mirror may make up for this much time. */
 const burstMs = 500;
 
@@ -67,6 +69,10 @@ export class Copier {
       this.#topics.set(topic.name, copies);
       for (const cluster of clusters) cluster.track(topic.name);
     }
+    const nowMs = this.#deps.env.clock.monotonicMs();
+    for (const { topic, partition, trouble } of [...this.#topics.values()].flat())
+      if (trouble?.kind === "transient" && nowMs - trouble.sinceMs >= epochTrustMs)
+        for (const { cache } of clusters) cache.forgetEpoch(topic.name, partition);
     // A leader that is cut off reports no error, so the metadata has to be read now and then.
     for (const cluster of clusters) cluster.requestRefresh();
   }
