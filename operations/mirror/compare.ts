@@ -2,12 +2,14 @@
 //
 // The two ends compact at different times. So in a compacted topic, a record that only one end has is no
 // difference if a later record has the same key. One that is left over shows a missed tombstone.
+// A missed marker shows as a transaction that never ends in the copy, or that continues in another epoch.
 import { forEachAtOnce } from "../../base/for-each-at-once.ts";
 import { murmur2 } from "../../client/producer/accumulator.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";
 import { fingerprintOf, isIntact, maybeSameBatch } from "../../proto/batch/fingerprint.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { type ReadRecord, readRecords } from "../../proto/batch/read.ts";
+import { producerIdShift } from "../../proto/mirror.ts";
 import { type MirrorEnds, offsetsOf, partitionsOf } from "./ends.ts";
 import { type CursorBatch, LogCursor } from "./log-cursor.ts";
 import type { SurveyedTopic } from "./survey.ts";
@@ -36,6 +38,7 @@ type Range = Pick<Comparison, "topic" | "partition" | "start" | "end" | "sourceE
 const partitionsAtOnce = 4;
 /** With more unmatched keys than this, the keys are divided among several passes. */
 const unmatchedMax = 250_000;
+const missedMarkerText = "the copy lacks the end of this record's transaction";
 
 /** `onProgress` gets the share that is done. */
 export async function compareTopic(
@@ -54,6 +57,7 @@ export async function compareTopic(
     return { ...one, start: Math.min(starts[at]!, end), end, sourceEnd: sourceEnds[at]! };
   });
   const isCompacted = Number.isFinite(tombstoneMsOf(settings));
+  const stableEnds = isCompacted ? await offsetsOf(ends.source, wanted, "stable") : [];
   const total = ranges.reduce((sum, { start, end }) => sum + end - start, 0);
   let done = 0;
   const advance = (offsets: number): void => onProgress(Math.min(1, (done += offsets) / total));
@@ -61,7 +65,8 @@ export async function compareTopic(
   await forEachAtOnce(ranges, partitionsAtOnce, async (range) => {
     const shares = [{ index: 0, of: 1 }];
     for (const { index, of } of shares) {
-      const result = await new Pass(ends, range, isCompacted, (hash) => hash % of === index).run(advance);
+      const pass = new Pass(ends, range, isCompacted, (hash) => hash % of === index);
+      const result = await pass.run(stableEnds[range.partition] ?? 0, advance);
       if (result === null)
         shares.push(...[0, 1, 2, 3].map((part) => ({ index: index + part * of, of: 4 * of })));
       else results[range.partition] = result;
@@ -83,6 +88,8 @@ class Pass {
   readonly #cursors: Readonly<Record<Side, LogCursor>>;
   /** The offsets of the records that only one end has, by the hash of their key. */
   readonly #unmatched = { source: new Map<number, number>(), copy: new Map<number, number>() };
+  /** The open transactions of a compacted copy, by producer id. */
+  readonly #open = new Map<number, { readonly offset: number; readonly epoch: number }>();
   #difference: Difference | null = null;
   #records = 0;
   #sameEnd: number;
@@ -100,7 +107,7 @@ class Pass {
   }
 
   /** Null if there are too many unmatched keys. */
-  async run(advance: (offsets: number) => void): Promise<Comparison | null> {
+  async run(sourceStable: number, advance: (offsets: number) => void): Promise<Comparison | null> {
     const cursors = this.#cursors;
     const { start, end, sourceEnd } = this.#range;
     let [source, copy] = await Promise.all([cursors.source.next(), cursors.copy.next()]);
@@ -112,16 +119,20 @@ class Pass {
       at = base;
       const hasSource = source !== null && source.base < (copy?.end ?? end);
       const hasCopy = copy !== null && copy.base < (source?.end ?? end);
+      if (hasCopy && this.#isCompacted) this.#followTransaction(copy!);
       this.#compare(base, hasSource ? source : null, hasCopy ? copy : null);
       if (hasSource) source = await cursors.source.next();
       if (hasCopy) copy = await cursors.copy.next();
     }
     if (end > sourceEnd) this.#differ(sourceEnd, `the source ends there, and the copy at ${end}`);
+    for (const [id, { offset }] of this.#open) if (offset >= sourceStable) this.#open.delete(id);
     await this.#matchLater("source", source);
     await this.#matchLater("copy", copy);
     for (const side of ["copy", "source"] as const)
       for (const offset of this.#unmatched[side].values())
         if (offset >= this.#floor) this.#differ(offset, `only the ${side} has a value for this record's key`);
+    for (const { offset } of this.#open.values())
+      if (offset >= this.#floor) this.#differ(offset, missedMarkerText);
     return { ...this.#range, records: this.#records, sameEnd: this.#sameEnd, difference: this.#difference };
   }
 
@@ -136,6 +147,17 @@ class Pass {
 
   #differ(offset: number, text: string): void {
     this.#difference ??= { offset, text };
+  }
+
+  #followTransaction({ bytes, base }: CursorBatch): void {
+    if (!batch.isTransactional(bytes, 0)) return;
+    const id = batch.producerId(bytes, 0);
+    const epoch = batch.producerEpoch(bytes, 0);
+    const open = this.#open.get(id);
+    if (isMarker(bytes)) this.#open.delete(id);
+    else if (batch.isControl(bytes, 0)) return;
+    else if (open === undefined || open.offset < this.#floor) this.#open.set(id, { offset: base, epoch });
+    else if (open.epoch !== epoch) this.#differ(open.offset, missedMarkerText);
   }
 
   #compare(base: number, source: CursorBatch | null, copy: CursorBatch | null): void {
@@ -180,12 +202,15 @@ class Pass {
     }
   }
 
-  /** The record that has replaced an unmatched one may lie beyond the range. */
+  /** The record that has replaced an unmatched one, or the end of a transaction, may lie beyond the range. */
   async #matchLater(side: Side, first: CursorBatch | null): Promise<void> {
-    const isNeeded = (): boolean => this.#difference === null && this.#unmatchedCount > 0;
+    const isNeeded = (): boolean => this.#difference === null && this.#unmatchedCount + this.#open.size > 0;
     for (let one = first; isNeeded(); one = null) {
       one ??= await this.#cursors[side].next();
       if (one === null) return;
+      if (isMarker(one.bytes))
+        for (const id of this.#open.keys())
+          if ((id - batch.producerId(one.bytes, 0)) % producerIdShift === 0) this.#open.delete(id);
       if (one.outcome !== "aborted") for (const { key } of this.#recordsOf(one)) this.#match(key);
     }
   }
@@ -205,6 +230,11 @@ class Pass {
     if (one === null || batch.isControl(one.bytes, 0) || batch.recordCount(one.bytes, 0) === 0) return [];
     return readRecords(one.bytes, 0, this.#codecs).filter(({ offset }) => offset >= this.#floor);
   }
+}
+
+/** Compaction can leave the batch of a marker empty. */
+function isMarker(bytes: Uint8Array): boolean {
+  return batch.isControl(bytes, 0) && batch.recordCount(bytes, 0) > 0;
 }
 
 function areSame(one: ReadRecord, other: ReadRecord): boolean {
