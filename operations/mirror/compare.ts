@@ -22,7 +22,7 @@ export interface Comparison extends TopicPartition {
   readonly sourceEnd: number;
   /** The number of records that both ends have. */
   readonly records: number;
-  /** Where the last batch that both ends have ends. */
+  /** Where the last batch that both ends have ends; if compacted, before the transactions open there. */
   readonly sameEnd: number;
   readonly difference: Difference | null;
 }
@@ -176,7 +176,9 @@ class Pass {
       if (!outcomes.includes("aborted") && !batch.isControl(copy!.bytes, 0))
         this.#records += Math.max(0, copy!.end - Math.max(base, this.#floor));
     } else if (!outcomes.includes("aborted")) this.#compareRecords(source, copy);
-    if (both.length === 2 && this.#difference === null) this.#sameEnd = copy!.end;
+    // A failover may have aborted the open transactions, and compaction then removes the evidence.
+    if (both.length === 2 && this.#difference === null)
+      this.#sameEnd = this.#open.values().reduce((least, { offset }) => Math.min(least, offset), copy!.end);
   }
 
   #compareRecords(source: CursorBatch | null, copy: CursorBatch | null): void {
