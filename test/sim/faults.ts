@@ -32,6 +32,7 @@ const aimedTopics: Readonly<Record<Aim, string | null>> = {
   machines: null,
   operator: null,
   recovery: null,
+  mirror: null,
   outages: null,
 };
 

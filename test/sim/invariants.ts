@@ -122,6 +122,19 @@ export const invariants = [
   "recovery: only the partitions that the plan names stay offline",
   "recovery: all replicas of a partition end up equal",
 
+  // Two clusters and a mirror.
+  "mirror: an offset holds the source's record",
+  "mirror: only compaction and retention remove records",
+  "mirror: committed views and compacted tables agree",
+  "mirror: a promotion loses no acknowledged write",
+  "mirror: a lost source changes nothing in the copy",
+  "mirror: recover saves the records that the source lacks",
+  "mirror: failures and differences have a cause",
+  "mirror: a copied group offset skips no unread record",
+  "mirror: a partition has one writer",
+  "mirror: group offsets are exact after a promotion",
+  "mirror: no transaction stays open after a failover",
+
   // The cluster as a whole.
   "progress: the cluster recovers after the faults",
   "progress: writes succeed within a bound while a majority and enough in-sync replicas are healthy",

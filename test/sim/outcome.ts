@@ -69,7 +69,7 @@ export function outcomeOf(run: {
 
 export function failureOf(
   error: unknown,
-  { phase, cluster }: { phase: string; cluster: SimCluster },
+  { phase, cluster }: { phase: string; cluster: Pick<SimCluster, "world"> },
 ): Failure {
   const { world } = cluster;
   const at = { phase, timeMs: world.scheduler.nowMs, log: world.logs.tail(60) };

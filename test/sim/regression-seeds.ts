@@ -62,6 +62,10 @@ const bugs: Readonly<Record<string, string>> = {
   "operator-d27a-91": "a check expected a replica back that had been copied below a mount point",
   "recovery-b-58": "a wiped node that had copied the old metadata was refused as a former voter",
   "outages-d27a-25": "a broker that could not connect to the transaction coordinators kept its leaderships",
+  "mirror-restores-4": "a running mirror ignored the older leader epochs of a restored source",
+  "mirror-purges-20":
+    "a transaction stayed open in a copy that had missed its marker, and nothing reported it",
+  "mirror-purges-5": "recover did not save a transaction that a failover had aborted and compaction removed",
 };
 
 export const regressionSeeds: string[] = Object.keys(bugs);

@@ -20,6 +20,7 @@ import { CheckCounts, Violation } from "./invariants.ts";
 import { LastingFault } from "./lasting-fault.ts";
 import { leaderMoves, startMoves } from "./leader-moves.ts";
 import { Ledger, type ReadRecord } from "./ledger.ts";
+import { MirrorRun } from "./mirror/run.ts";
 import { RecoveryRun } from "./operator/recovery-run.ts";
 import { OperatorRun } from "./operator/run.ts";
 import { type Outcome, outcomeOf } from "./outcome.ts";
@@ -51,7 +52,8 @@ export interface RunOptions {
 
 export async function runSeed({ seed, onTrace, onSecond }: RunOptions): Promise<Outcome> {
   const aim = aimOf(seed);
-  const Kind = aim === "operator" ? OperatorRun : aim === "recovery" ? RecoveryRun : Run;
+  const Kind =
+    aim === "operator" ? OperatorRun : aim === "recovery" ? RecoveryRun : aim === "mirror" ? MirrorRun : Run;
   const run = new Kind(planOf(seed), onTrace);
   if (onSecond !== undefined) everySecond(run.cluster.world.scheduler, onSecond);
   const stopWatching = watchRejections((reason) => run.rejected(reason));

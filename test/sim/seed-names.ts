@@ -21,6 +21,7 @@ export function mixedSeeds(general: number, perAim: number): string[] {
     "outages",
     "operator",
     "recovery",
+    "mirror",
   ];
   return [...fixedSeeds(general), ...aims.flatMap((aim) => fixedSeeds(perAim, aim))];
 }
@@ -30,10 +31,13 @@ export const everydaySeeds: string[] = [
   ...fixedSeeds(2),
   ...fixedSeeds(1, "groups"),
   ...fixedSeeds(1, "compaction"),
+  ...fixedSeeds(2, "mirror"),
 ];
 
-/** With the seeds of `npm test`, these give CI six general seeds and one of each main subject. */
-export const ciSeeds: string[] = mixedSeeds(6, 1).filter((seed) => !everydaySeeds.includes(seed));
+/** With those of `npm test`, CI has six general seeds, one of each main subject, and ten mirrors. */
+export const ciSeeds: string[] = [...mixedSeeds(6, 1), ...fixedSeeds(10, "mirror")].filter(
+  (seed) => !everydaySeeds.includes(seed),
+);
 
 /** The seeds PREFIX-0, PREFIX-1, ... */
 export function numberedSeeds(count: number, prefix: string): string[] {

@@ -116,6 +116,7 @@ export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>
   outages: { closedPort: 4, hungDisk: 4, movedAddress: 1, fullDisk: 2, processCrash: 2, powerCut: 2 },
   operator: {},
   recovery: {},
+  mirror: {},
 };
 
 export const aims = [
@@ -135,6 +136,7 @@ export const aims = [
   "outages",
   "operator",
   "recovery",
+  "mirror",
 ] as const;
 
 export type Aim = (typeof aims)[number];
