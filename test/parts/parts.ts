@@ -366,6 +366,13 @@ export const parts: readonly Part[] = [
     covers: ["client/", "kafkajs/", "proto/kafka/", "test/conformance/", "test/kafkajs/"],
   },
   {
+    name: "moving",
+    about: "a live shop moves from Apache Kafka, while the mirror and a broker at each end are killed",
+    files: ["test/moving/*.test.ts"],
+    needs: ["kafka"],
+    covers: ["operations/mirror/", "cli/mirror/", "cluster/replication/mirror-appends.ts", "test/moving/"],
+  },
+  {
     name: "consensus",
     about: "a thousand simulated Raft groups",
     command: ["env", "RAFT_SEEDS=1000", ...runFiles, "test/scenarios/raft-random.test.ts"],

@@ -66,7 +66,7 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "postgres",
-    parts: ["routine-work", "postgres-18"],
+    parts: ["routine-work", "postgres-18", "moving"],
   },
   {
     name: "operations",
