@@ -1,7 +1,7 @@
 // A worker of Ottla Connect compared with Kafka Connect, each on its own system's broker: file to
 // topic and back, memory, startup, and the time until a killed worker's tasks resume.
-import { spawn, spawnSync } from "node:child_process";
-import { appendFileSync, existsSync, globSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { spawn } from "node:child_process";
+import { appendFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../base/real/free-ports.ts";
 import { pause } from "../base/real/pause.ts";
@@ -9,7 +9,7 @@ import { Admin, Consumer } from "../client/index.ts";
 import { Child, scratchFolder } from "./child.ts";
 import { type Bench, compareRows, inSequence } from "./compare.ts";
 import type { BenchRow, Measurement } from "./measure/row.ts";
-import { kafkaLibs } from "./systems/apache-kafka.ts";
+import { kafkaClassPath } from "./systems/apache-kafka.ts";
 import type { BenchCluster } from "./systems/bench-cluster.ts";
 import type { WarmUpWith } from "./warm-up.ts";
 
@@ -95,29 +95,14 @@ async function startWorker(
   const program =
     system === "ottla"
       ? [process.execPath, command, "connect", "run", "--worker"]
-      : [...java, javaClasses(await kafkaLibs(), folder), "org.apache.kafka.connect.cli.ConnectStandalone"];
+      : [
+          ...java,
+          await kafkaClassPath(["connect-file"], folder),
+          "org.apache.kafka.connect.cli.ConnectStandalone",
+        ];
   const worker = new Worker([...program, file], port, isBuilt);
   await until(() => worker.isUp(), "the worker's first response");
   return worker;
-}
-
-/** Kafka's class path. A broker does not need the file connectors' jar, so it is fetched if missing. */
-function javaClasses(libs: string, folder: string): string {
-  const [runtime = ""] = globSync(join(libs, "connect-runtime-*.jar"));
-  const version = /connect-runtime-(.*)\.jar$/.exec(runtime)?.[1];
-  if (version === undefined) throw new Error(`${libs} contains no Kafka Connect jar`);
-  const own = join(libs, `connect-file-${version}.jar`);
-  const fetched = join(folder, `connect-file-${version}.jar`);
-  if (!existsSync(own) && !existsSync(fetched)) {
-    const artifact = `-Dartifact=org.apache.kafka:connect-file:${version}`;
-    const { status, stdout } = spawnSync(
-      "mvn",
-      ["-q", "dependency:copy", artifact, `-DoutputDirectory=${folder}`],
-      { encoding: "utf8" },
-    );
-    if (status !== 0) throw new Error(`Maven could not download Kafka's file connectors: ${stdout}`);
-  }
-  return `${existsSync(own) ? own : fetched}:${join(libs, "*")}`;
 }
 
 function writeLines(file: string, lines: number): void {

@@ -28,6 +28,11 @@ export function residentMiBOf(pid: number): number {
   return Math.round(Number(/^VmRSS:\s+(\d+) kB$/m.exec(read(`/proc/${pid}/status`))?.[1] ?? 0) / 1_024);
 }
 
+/** The most resident memory so far, in MiB; 0 if the process has ended. */
+export function peakResidentMiBOf(pid: number): number {
+  return Math.round(Number(/^VmHWM:\s+(\d+) kB$/m.exec(read(`/proc/${pid}/status`))?.[1] ?? 0) / 1_024);
+}
+
 const listening = "0A";
 
 /** Null if nothing listens there, or if the process belongs to another user. */

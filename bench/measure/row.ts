@@ -12,6 +12,7 @@ export type SideName =
   | "kafkajs"
   | "ottla/kafkajs"
   | "@platformatic/kafka"
+  | "MirrorMaker 2"
   | "zlib.crc32"
   | "no authorizer"
   | "one broker";

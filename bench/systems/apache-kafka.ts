@@ -23,6 +23,25 @@ export async function kafkaLibs(): Promise<string> {
   return folder.trimEnd();
 }
 
+/** Kafka's class path, with Connect plugins that a broker does not need. Missing ones go into `folder`. */
+export async function kafkaClassPath(plugins: readonly string[], folder: string): Promise<string> {
+  const libs = await kafkaLibs();
+  const [runtime = ""] = globSync(join(libs, "connect-runtime-*.jar"));
+  const version = /connect-runtime-(.*)\.jar$/.exec(runtime)?.[1];
+  if (version === undefined) throw new Error(`${libs} contains no Kafka Connect jar`);
+  const jars = plugins.map((name) => {
+    const jar = `${name}-${version}.jar`;
+    const found = [join(libs, jar), join(folder, jar)].find((path) => existsSync(path));
+    if (found !== undefined) return found;
+    const artifact = `-Dartifact=org.apache.kafka:${name}:${version}`;
+    const args = ["-q", "dependency:copy", artifact, `-DoutputDirectory=${folder}`];
+    const { status, stdout } = spawnSync("mvn", args, { encoding: "utf8" });
+    if (status !== 0) throw new Error(`Maven could not download ${jar}: ${stdout}`);
+    return join(folder, jar);
+  });
+  return [...jars, join(libs, "*")].join(":");
+}
+
 export async function kafkaVersions(): Promise<Record<"kafka" | "java", string>> {
   const [jar = ""] = globSync("kafka-clients-*.jar", { cwd: await kafkaLibs() });
   const java = spawnSync("java", ["-version"], { encoding: "utf8" }).stderr;

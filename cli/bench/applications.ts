@@ -1,4 +1,5 @@
-// The benchmarks of what runs beside the brokers: clients, Streams, Connect, the console and the packages.
+// The benchmarks of what runs beside the brokers: clients, Streams, Connect, the mirror, the console and the
+// packages.
 import { existsSync } from "node:fs";
 import type { Command } from "commander";
 import { startCold } from "../../bench/both-systems.ts";
@@ -8,6 +9,7 @@ import { type Bench, inSequence } from "../../bench/compare.ts";
 import { measureConnect } from "../../bench/connect.ts";
 import { measureConsole } from "../../bench/console.ts";
 import type { BenchRow } from "../../bench/measure/row.ts";
+import { measureMirror } from "../../bench/mirror.ts";
 import { measureImport, measureTestCluster, type PackageEntries } from "../../bench/package-costs.ts";
 import { measureStreams } from "../../bench/streams.ts";
 import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
@@ -16,7 +18,7 @@ import { launcher } from "../launch/broker-process.ts";
 import { wholeNumber } from "../options/options.ts";
 import { UsageError } from "../usage-error.ts";
 import { runBench } from "./measure.ts";
-import { type BenchCommandOptions, type Options, withBench } from "./options.ts";
+import { type BenchCommandOptions, numbers, type Options, withBench } from "./options.ts";
 
 const isClone = import.meta.url.endsWith(".ts");
 const count = wholeNumber(1);
@@ -42,6 +44,11 @@ export function addApplicationCommands(bench: Command): void {
       const shape = { lines, warmUp: fixedPasses(passes), command: launcher, isBuilt: built };
       return onOneBroker(options, command, (one, clusters) => measureConnect(one, clusters, shape));
     });
+  withBench(bench.command("mirror"))
+    .description("the mirror: copy rate, memory and promotion time; with --kafka, beside MirrorMaker 2")
+    .option("--records <n>", "number of 1,000-byte records (1,000,000; with --quick 300,000)", count)
+    .option("--partitions <n,...>", "partition counts (6,1000; with --quick 6)", numbers(1))
+    .action(benchMirror);
   withBench(bench.command("console"))
     .description("the web console: time to list topics and groups, and search speed")
     .option("--names <n>", "number of topics, and of groups (1,000; with --quick 50)", count)
@@ -93,6 +100,21 @@ function benchStreams(
   // Both systems delete old results while new ones are written, so that the disk does not fill.
   const settings = { "log.retention.check.interval.ms": "1000" };
   return onOneBroker(options, command, (bench, clusters) => measureStreams(bench, clusters, shape), settings);
+}
+
+function benchMirror(
+  options: Options<{ records?: number; partitions?: number[] }>,
+  command: Command,
+): Promise<void> {
+  if (options.against !== undefined)
+    throw new UsageError("bench mirror fills a source of its own, so use --kafka instead of --against");
+  const { quick, records = quick ? 300_000 : 1_000_000, partitions = quick ? [6] : [6, 1_000] } = options;
+  const shape = { records, partitions, command: launcher, isBuilt: options.built ?? false };
+  const work: Parameters<typeof runBench>[2] = async (bench, [ottla, kafka]) => {
+    await using source = await (kafka ?? ottla).start({ brokers: 1 });
+    return await measureMirror(bench, source, ottla.start, shape);
+  };
+  return runBench(options, command, work, false);
 }
 
 /** Starts one broker of each system. The applications do the warm-up themselves. */

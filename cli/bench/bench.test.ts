@@ -62,6 +62,7 @@ describe("the load flags that benchmarks inherit", () => {
       clients: all.slice(2),
       console: all,
       connect: all,
+      mirror: all,
       streams: all,
       start: all,
       import: all,

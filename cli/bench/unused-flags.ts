@@ -15,6 +15,7 @@ const refused: Readonly<Record<string, readonly string[]>> = {
   testing: [...load, "--against-config"],
   checksum: [...load, "--against-config"],
   clients: [...shape, ...warmUp, "--against-config"],
+  mirror: [...load, "--against-config"],
   connect: load,
   streams: load,
   start: load,

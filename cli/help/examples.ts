@@ -215,6 +215,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "bench console": ["ottla bench console --quick"],
   "bench clients": ["ottla bench clients"],
   "bench connect": ["ottla bench connect --quick"],
+  "bench mirror": ["ottla bench mirror --quick", "ottla bench mirror --kafka --pairs 2"],
   "bench catch-up": ["ottla bench catch-up --behind 64 --ottla-warmup 10"],
   "bench cleaning": ["ottla bench cleaning --quick"],
   "bench work": ["ottla bench work --quick", "ottla bench work --against-commit HEAD --cases produce,fetch"],
