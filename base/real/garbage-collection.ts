@@ -3,6 +3,7 @@
 // for every 32 MB of them: 300 times while a replica copies a gigabyte, which takes two fifths of the
 // leader's time. With these flags the buffers are freed with the young objects that hold them.
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import type { MemoryBudget } from "../memory-budget.ts";
 
 const flags = [
@@ -53,4 +54,31 @@ export function limitGarbage(budget: MemoryBudget, limitBytes: number): void {
     if (percent !== current) setFlagsFromString(`--heap-growing-percent=${percent}`);
     current = percent;
   }, adjustEveryMs).unref();
+}
+
+const deadBufferBytes = 24e6;
+const deadBufferCheckMs = 20;
+
+/**
+ * For a process that passes large buffers on, as a mirror does. It allocates so few objects that V8 would let
+ * more than 100 MB of dead buffers gather.
+ */
+export function limitDeadBuffers(): void {
+  setFlagsFromString("--expose-gc");
+  const collect: (options?: { type: "minor" }) => void = runInNewContext("gc");
+  const bufferBytes = (): number => getHeapStatistics().external_memory;
+  let liveBytes = bufferBytes();
+  let lastBytes = liveBytes;
+  setInterval(() => {
+    const bytes = bufferBytes();
+    // Buffers are freed a moment after their collection.
+    liveBytes = Math.min(liveBytes, bytes);
+    lastBytes = Math.min(lastBytes, bytes);
+    if (bytes < lastBytes + deadBufferBytes) return;
+    const haveSurvived = lastBytes > liveBytes + deadBufferBytes;
+    if (haveSurvived) collect();
+    else collect({ type: "minor" });
+    if (haveSurvived) liveBytes = bytes;
+    lastBytes = bytes;
+  }, deadBufferCheckMs).unref();
 }

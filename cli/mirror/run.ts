@@ -1,6 +1,6 @@
 // `ottla mirror run`: runs a mirror until it is stopped, and prints its progress.
 import type { Command } from "commander";
-import { collectForBuffers } from "../../base/real/garbage-collection.ts";
+import { collectForBuffers, limitDeadBuffers } from "../../base/real/garbage-collection.ts";
 import { onStopSignal } from "../../base/real/stop-signals.ts";
 import { Mirror } from "../../operations/mirror/mirror.ts";
 import type { PartitionCopy } from "../../operations/mirror/partition-copy.ts";
@@ -41,6 +41,7 @@ async function run(flags: RunFlags): Promise<void> {
   if (refreshMs < 100) throw new UsageError("--refresh should be at least 100ms");
   const selection = selectionOf(flags);
   collectForBuffers();
+  limitDeadBuffers();
   const say = (level: string, message: string): void => {
     const time = new Date().toISOString();
     const prefix = level === "info" ? "" : `${level}: `;
@@ -99,7 +100,7 @@ export class ProgressMeter {
     );
     const spanMs = nowMs - last.atMs;
     const rate = Math.round((1_000 * Math.max(0, bytes - last.bytes)) / spanMs);
-    const stuck = copies.find(({ trouble }) => trouble !== null);
+    const stuck = copies.find(({ trouble }) => trouble !== null && nowMs - trouble.sinceMs > caughtUpMs);
     return [
       `${bytesText(bytes)} copied, ${bytesText(rate)}/s`,
       `${countText(sum(lagOf))} offsets to go`,

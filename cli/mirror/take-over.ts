@@ -13,13 +13,14 @@ import {
   recoverTopic,
   type SavedRecord,
 } from "../../operations/mirror/recover.ts";
+import { summaryOf } from "../../operations/mirror/summary.ts";
 import { duration, type ExecuteOptions, isExecuted, notExecuted, withExecute } from "../options/options.ts";
 import { countText } from "../output/amounts.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
 import { patterns, type SourceFlags, withEnds, withSource, withTarget } from "./flags.ts";
-import { mirrorTable, shareReporter } from "./output.ts";
+import { listText, mirrorTable, shareReporter } from "./output.ts";
 
 interface TakeOverFlags extends ExecuteOptions {
   all?: boolean;
@@ -124,6 +125,13 @@ async function failover(topics: string[], flags: TakeOverFlags): Promise<void> {
     const names = plan.topics.map(({ name }) => name);
     if (!flags.json)
       print(names.length === 0 ? "no such topic is a mirror any more" : `${mirrorTable(plan)}\n`);
+    // The last report counts even if the mirror process has gone down with the source.
+    const { problems, notes } = summaryOf({
+      ...plan,
+      nowMs: Math.max(0, ...plan.topics.map(({ mirror }) => mirror.reportedMs)),
+    });
+    const warnings = names.length === 0 ? [] : [...problems, ...notes];
+    if (warnings.length > 0) progress(listText("The mirror last reported", warnings));
     if (executes) await failOver(target, plan);
     if (flags.json) return printJson({ topics: plan.topics, executed: executes });
     if (names.length === 0) return;
@@ -139,6 +147,7 @@ async function failover(topics: string[], flags: TakeOverFlags): Promise<void> {
 async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
   const executes = isExecuted(flags);
   const results: object[] = [];
+  const intact: string[] = [];
   await withEnds(flags, async (ends) => {
     const survey = await planRecovery(ends, topics);
     const report = shareReporter();
@@ -161,12 +170,13 @@ async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
       });
       if (flags.json) continue;
       const offsets = countText(ranges?.reduce((sum, { from, end }) => sum + end - from, 0) ?? 0);
-      if (ranges === null) print(`${topic.name}: nothing to save or delete`);
+      if (ranges === null) intact.push(topic.name);
       else if (executes) print(`${topic.name}: emptied; records saved to ${file}: ${countText(saved)}`);
       else print(`${topic.name}: would be emptied; offsets to save to ${file}: ${offsets}`);
     }
   });
   if (flags.json) return printJson({ topics: results, executed: executes });
+  if (intact.length > 0) print(`nothing to save or delete: ${someOf(intact)}`);
   progress(executes ? "`ottla mirror run` now copies these topics" : notExecuted);
 }
 

@@ -3,6 +3,7 @@
 import { type MirrorEnds, offsetSums } from "./ends.ts";
 import { schemasTopic } from "./selection.ts";
 import type { SurveyedTopic } from "./survey.ts";
+import { originsIn, readSettings } from "./topic-settings.ts";
 
 export class LateWrites {
   /** A failover does not know the source's ends, so the first ones that are seen afterwards count. */
@@ -16,9 +17,19 @@ export class LateWrites {
       "end",
     );
     this.#firstEnds = new Map([...ends].map(([name, end]) => [name, this.#firstEnds.get(name) ?? end]));
-    return moved.flatMap(({ name, target }) => {
-      const { sourceEnd, sinceMs } = target!.mirror!;
-      if (ends.get(name)! <= (sourceEnd < 0 ? this.#firstEnds.get(name)! : sourceEnd)) return [];
+    const grown = moved.filter(({ name, target }) => {
+      const { sourceEnd } = target!.mirror!;
+      return ends.get(name)! > (sourceEnd < 0 ? this.#firstEnds.get(name)! : sourceEnd);
+    });
+    const read = await readSettings(
+      source,
+      grown.map(({ name }) => name),
+    );
+    return grown.flatMap(({ name, target }) => {
+      const { origins, sinceMs } = target!.mirror!;
+      const settings = read.get(name);
+      // A mirror in the other direction may have started since the survey.
+      if (settings && !(settings instanceof Error) && originsIn(settings).length > origins.length) return [];
       const remedy =
         name === schemasTopic
           ? "Newer records may be decoded wrongly here: compare both sides with `ottla schemas export`"

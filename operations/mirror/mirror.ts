@@ -69,7 +69,6 @@ export class Mirror {
     }
     const { refreshMs } = options;
     const everyRound = (): number => refreshMs;
-    const slowMs = (): number => roundsPerSlowRound * refreshMs;
     const lateWrites = new LateWrites();
     const reportMs = (): number =>
       Math.min(mirrorSilenceMs / 4, Math.max(refreshMs, reportMsPerTopic * mirror.copier.topics.size));
@@ -77,7 +76,7 @@ export class Mirror {
     void mirror.#repeat("groups", everyRound, () => mirror.#syncGroups());
     void mirror.#repeat("report", reportMs, () => mirror.#report());
     void mirror.#repeat("comparison", everyRound, () => mirror.#compareDoubtful());
-    void mirror.#repeat("late writes", slowMs, async () => ({
+    void mirror.#repeat("late writes", everyRound, async () => ({
       problems: await lateWrites.find(ends, mirror.#survey.topics),
     }));
     return mirror;
@@ -107,7 +106,12 @@ export class Mirror {
 
   async #attempt(job: string, run: () => Promise<Findings>): Promise<void> {
     const startMs = this.#ends.env.clock.monotonicMs();
-    const found = await run().catch((error): Findings => ({ problems: [`${job}: ${messageOf(error)}`] }));
+    const found = await run().catch((error): Findings => {
+      // What the job found before the source went down matters to whoever fails over.
+      const { problems = [], notes = [] } = this.#findings.get(job) ?? {};
+      const earlier = problems.filter((text) => !text.startsWith(`${job}: `));
+      return { problems: [...earlier, `${job}: ${messageOf(error)}`], notes };
+    });
     if (this.#abort.signal.aborted) return;
     const textsOf = ({ problems = [], notes = [] }: Findings = {}): string[] => [...problems, ...notes];
     const known = new Set(textsOf(this.#findings.get(job)));
@@ -190,7 +194,7 @@ export class Mirror {
 
   /**
    * A group's offset must not arrive before what the group has written to other topics, or a failover would
-   * skip that work. First copies and partitions whose trouble is reported are not waited for.
+   * skip that work. First copies and partitions with lasting trouble are not waited for.
    */
   async #awaitRecords(): Promise<void> {
     const { clock } = this.#ends.env;
@@ -199,7 +203,8 @@ export class Mirror {
     const isAwaited = ({ hasCaughtUp, caughtUpMs, trouble }: PartitionCopy): boolean =>
       hasCaughtUp &&
       caughtUpMs < readMs &&
-      (trouble === null || clock.monotonicMs() - trouble.sinceMs < patienceMs);
+      (trouble === null ||
+        (trouble.kind === "transient" && clock.monotonicMs() - trouble.sinceMs < patienceMs));
     while (this.copier.topics.values().some((copies) => copies.some(isAwaited))) {
       await sleep(clock, 100, signal);
       signal.throwIfAborted();

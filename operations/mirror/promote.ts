@@ -115,7 +115,7 @@ export class Promotion {
   }
 
   async run(): Promise<PromotionResult> {
-    const { source, target } = this.#ends;
+    const { target } = this.#ends;
     const acls = await this.#syncTopics();
     const copier = new Copier(this.#ends);
     const { ends, groups } = await this.#finishCopy(copier)
@@ -135,10 +135,18 @@ export class Promotion {
     const warn = (error: unknown): void =>
       this.#options.onMessage(`the topics are promoted, but: ${messageOf(error)}`);
     await logsInState(target, this.#topics.map(copiedPart), "PROMOTED").catch(warn);
-    // On the way back, the mirror has to remove these ACLs from the old cluster when they are revoked here.
-    const notes = acls.map((acl) => ({ key: aclNoteKey(this.#survey.target.clusterId, acl), value: "" }));
-    if (this.#isSourceReadOnly) await alterMirrors(source, [], notes).catch(warn);
+    if (this.#isSourceReadOnly) await this.#prepareWayBack(acls).catch(warn);
     return { groups, isSourceReadOnly: this.#isSourceReadOnly };
+  }
+
+  /** Notes at the source when the groups moved, and which of its ACLs are now the target's to revoke. */
+  async #prepareWayBack(acls: readonly Acl[]): Promise<void> {
+    const { topics, nowMs } = await describeMirrors(this.#ends.source);
+    const names = new Set(this.#topics.map(({ name }) => name));
+    const sealed = topics.filter(({ name, mirror }) => names.has(name) && mirror.state === "READ_ONLY");
+    const changes = sealed.map((one) => changeOf(one, { sinceMs: nowMs }));
+    const notes = acls.map((acl) => ({ key: aclNoteKey(this.#survey.target.clusterId, acl), value: "" }));
+    await tryAlterMirrors(this.#ends.source, changes, notes);
   }
 
   async #syncTopics(): Promise<Acl[]> {

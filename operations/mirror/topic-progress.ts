@@ -16,8 +16,8 @@ export function mayHaveMissedTombstones(mirror: TopicMirror, nowMs: number, tomb
 
 export function failedText(name: string, reason: string): string {
   return (
-    `${reason}. The copy is kept: run \`ottla mirror recover ${name}\` to copy it again, ` +
-    `\`ottla mirror failover ${name}\` to use it as it is, or delete it`
+    `${reason}. The copy is kept: delete it, run \`ottla mirror failover ${name}\` to use it as it is, ` +
+    `or, if the source has the topic, \`ottla mirror recover ${name}\` to copy it again`
   );
 }
 

@@ -37,10 +37,11 @@ export async function startTopics(ends: MirrorEnds, survey: Survey, selection: S
   const withAction = (action: string) => survey.topics.filter((one) => one.action === action);
   const errors = await tryAlterMirrors(ends.target, [
     ...withAction("create").map((one) => creationOf(ends, one, survey, selection)),
-    // The old topic was complete when it became read-only.
-    ...withAction("return").map((one) =>
-      changeOf(one.target!, { ...newMirror(one, survey), caughtUpMs: one.target!.mirror!.sinceMs }),
-    ),
+    ...withAction("return").map((one) => {
+      // The old topic was complete when it moved, and later commits are those of groups that have stayed.
+      const { sinceMs } = one.target!.mirror!;
+      return changeOf(one.target!, { ...newMirror(one, survey), sinceMs, caughtUpMs: sinceMs });
+    }),
   ]);
   const problems = await forEachTopic(withAction("adopt"), (one) => adopt(ends, one, survey));
   return [...[...errors.values()].map(messageOf), ...problems];

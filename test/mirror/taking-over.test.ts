@@ -90,6 +90,7 @@ it("has one writer at a time, there and back", async () => {
   await write(source, ["e"]);
   await pair.caughtUp();
   expect(await read(target)).toEqual(["0:a", "1:b", "2:c", "3:d", "4:e"]);
+  expect(pair.messages.join()).not.toContain("after it moved");
   expect([await committed(source), await committed(source, "stays")]).toEqual([4, 2]);
 });
 

@@ -17,10 +17,10 @@ export function mayReplace(
 ): boolean {
   if (!isCopy(mirror)) return false;
   if (stored === undefined) return true;
-  // On the way back, the groups' own offsets date from before the topic became a copy. Those that are ahead
-  // belong to groups that have stayed here.
+  // On the way back, the groups' own offsets date from before the move. A group that has stayed here has
+  // committed since, or has no offset at the source.
   const isEarlier = stored.committedAtMs < mirror.sinceMs;
-  if (!isCopiedEpoch(stored.leaderEpoch)) return isEarlier && copy.offset >= stored.offset;
+  if (!isCopiedEpoch(stored.leaderEpoch)) return isEarlier && copy.offset >= 0;
   if (isEarlier) return true;
   if (stored.leaderEpoch === copiedOffsetEpoch.running || copy.leaderEpoch === copiedOffsetEpoch.final)
     return true;
