@@ -1,6 +1,6 @@
 // shell: copies the partitions that one source broker and one target broker lead. A lane has connections of
-// its own, so a slow broker delays only its partitions. It fetches while its last append is in flight, and
-// so holds two responses at most.
+// its own, so a slow broker delays only its partitions. It fetches while a few appends are in flight, and
+// holds no other records.
 import { messageOf } from "../../base/message-of.ts";
 import { zeroUuid } from "../../base/uuid.ts";
 import { sleep } from "../../base/with-timeout.ts";
@@ -28,6 +28,8 @@ interface Item {
 type End = "source" | "target";
 type WriteItem = Item & { readonly write: Partial<Write> };
 
+/** The target writes some while it syncs the others. */
+const appendsInFlightMax = 4;
 const pollMs = 500;
 const idleMs = 50;
 const commitTimeoutMs = 10_000;
@@ -57,15 +59,15 @@ export class Lane {
   async #run(): Promise<void> {
     const { env, signal } = this.#deps;
     this.#isRunning = true;
-    let appending = Promise.resolve();
+    const appending: Promise<void>[] = [];
     while (this.copies.size > 0 && !signal.aborted) {
       const nowMs = env.clock.monotonicMs();
       const due = [...this.copies].filter((one) => !one.isAligned && one.retryAtMs <= nowMs).map(itemOf);
       if (due.length > 0) await this.#align(due).catch((error) => this.#fail(due, "source", error));
       const aligned = [...this.copies].filter((one) => one.isAligned).map(itemOf);
       const writes = aligned.length === 0 ? [] : await this.#fetch(aligned);
-      await appending;
-      appending = this.#append(writes.filter(isCurrent));
+      if (appending.length === appendsInFlightMax) await appending.shift();
+      appending.push(this.#append(writes.filter(isCurrent)));
       const bytes = writes.reduce((sum, { write }) => sum + (write.records?.length ?? 0), 0);
       const pauseMs = aligned.length === 0 ? idleMs : this.#deps.throttle(bytes);
       if (pauseMs > 0) await sleep(env.clock, pauseMs, signal);

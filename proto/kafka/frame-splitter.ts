@@ -52,6 +52,8 @@ export class FrameSplitter {
    * The pooled buffer of a lent frame. One at most: only the first frame of a chunk can have begun before it.
    */
   #lent: Buffer | null = null;
+  /** The lent frame that was too large for the pool, and so has a buffer of its own. */
+  #unpooled: Uint8Array | null = null;
 
   constructor(options: FrameSplitterOptions) {
     this.#options = options;
@@ -100,15 +102,21 @@ export class FrameSplitter {
       if (this.#filled < this.#frameBytes) break;
       frames.push(this.#frame!.subarray(0, this.#frameBytes));
       if (this.#isPooled(this.#frame!)) this.#lent = this.#frame;
+      else if (this.#options.lend) this.#unpooled = frames.at(-1)!;
       this.#reset();
     }
     return frames;
   }
 
+  /** Returns a lent frame as one that belongs to the caller. */
+  keep(frame: Uint8Array): Uint8Array {
+    return frame === this.#unpooled ? frame : Buffer.from(frame);
+  }
+
   /** The caller is done with the lent frames. */
   release(): void {
     if (this.#lent !== null) this.#options.pool!.give(this.#lent);
-    this.#lent = null;
+    this.#lent = this.#unpooled = null;
   }
 
   /** True for most chunks. */
@@ -147,7 +155,7 @@ export class FrameSplitter {
     const needed = this.#filled + bytes;
     let frame = this.#frame;
     if (frame === null || frame.length < needed) {
-      const larger = this.#larger(needed, frame?.length ?? 0);
+      const larger = this.#larger(needed);
       frame?.copy(larger, 0, 0, this.#filled);
       frame = larger;
       this.#frame = larger;
@@ -157,10 +165,12 @@ export class FrameSplitter {
     return at + bytes;
   }
 
-  #larger(needed: number, now: number): Buffer {
+  #larger(needed: number): Buffer {
     const { lend, pool } = this.#options;
     if (lend && pool !== undefined && this.#frameBytes <= pool.bytes) return pool.take();
-    const size = Math.min(this.#frameBytes, Math.max(needed, 2 * now, firstBufferBytes));
+    // Halving the frame's length, rather than doubling the buffer's, avoids a last step for a few bytes.
+    let size = this.#frameBytes;
+    while (size >= 2 * Math.max(needed, firstBufferBytes / 2)) size = Math.ceil(size / 2);
     return Buffer.allocUnsafe(size);
   }
 

@@ -38,7 +38,8 @@ const compressionSettings = [
     "producer",
     "The codec of new batches; producer keeps the one that was sent. A batch is also stored as sent if " +
       "it would outgrow max.message.bytes, holds over 16 MiB of records, or comes from a client that is " +
-      "too old for zstd, and when compression falls five seconds behind or runs short of memory.",
+      "too old for zstd, and when compression falls five seconds behind or runs short of memory. On a " +
+      "topic from before release 0.5, it applies once you set it again.",
   ),
   setting("compression.gzip.level", int(-1, 9), "-1", "The level at which brokers apply gzip. -1 means 6."),
   withoutEffect("compression.lz4.level", int(1, 17), "9", "Brokers always use the fast mode of lz4."),

@@ -252,7 +252,7 @@ export class KafkaConnection {
     this.#bytes += lent.length;
     const isNext = this.#waiting.length === 0 && !this.#isClosed && this.#canStart(lent);
     if (isNext && apiKeyOf(lent) === apis.Produce.key) this.#start(lent);
-    else this.#waiting.push(Buffer.from(lent));
+    else this.#waiting.push(this.#splitter.keep(lent));
     if (isNext) this.#startWaiting();
   }
 
