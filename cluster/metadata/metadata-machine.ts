@@ -102,6 +102,8 @@ function* imageRecords(image: MetadataImage): Generator<NewRecord> {
     yield { type: "Topic", name: topic.name, topicId };
     for (const partition of topic.partitions) yield recordOf(partition);
   }
+  for (const [topicId, mirror] of sorted(image.mirrors)) yield { type: "TopicMirror", topicId, mirror };
+  for (const [key, value] of sorted(image.mirrorNotes)) yield { type: "MirrorNote", key, value };
   for (const [key, values] of sorted(image.configs)) {
     const resourceType = key.startsWith("topic:") ? resourceTypes.topic : resourceTypes.broker;
     const resourceName = key.slice(key.indexOf(":") + 1);
@@ -110,8 +112,6 @@ function* imageRecords(image: MetadataImage): Generator<NewRecord> {
   }
   yield { type: "ProducerIds", brokerId: -1, brokerEpoch: -1, nextProducerId: image.nextProducerId };
   yield* securityRecords(image);
-  for (const [topicId, mirror] of sorted(image.mirrors)) yield { type: "TopicMirror", topicId, mirror };
-  for (const [key, value] of sorted(image.mirrorNotes)) yield { type: "MirrorNote", key, value };
 }
 
 function recordOf(partition: PartitionImage): NewRecord {

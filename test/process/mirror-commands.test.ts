@@ -1,4 +1,5 @@
-// test: `ottla mirror` between two secured clusters, with no more rights than the manual names.
+// test: the commands of docs/guide/move.md and docs/operate/standby.md between two secured clusters, with no
+// more rights than the manual names.
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
