@@ -139,23 +139,24 @@ function toOffsets(
   return sortPartitions(offsets);
 }
 
-/** A mirror lowers `offsetMin`, because it removes an offset by committing -1. */
+/** With `copiedTo`, for a mirror: the topics must have these ids, and -1 removes an offset. */
 export async function alterGroupOffsets(
   calls: AdminCalls,
   groupId: string,
   offsets: readonly NewGroupOffset[],
-  offsetMin = 0,
+  copiedTo?: ReadonlyMap<string, string | undefined>,
 ): Promise<void> {
   checkId("group", "alter group offsets", groupId);
   const what = `alter the offsets of group ${groupId}`;
   for (const { topic, partition, offset } of offsets) {
-    if (Number.isSafeInteger(offset) && offset >= offsetMin) continue;
+    if (Number.isSafeInteger(offset) && offset >= (copiedTo ? -1 : 0)) continue;
     const text = `${what}: the offset of ${topic}-${partition} is ${quote(offset)}`;
     throw new ClientError("INVALID_OPTION", `${text}; it should be a whole number of 0 or more`);
   }
   if (offsets.length === 0) return;
   const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, rows]) => ({
     name,
+    topicId: copiedTo?.get(name),
     partitions: rows.map(({ partition, offset, leaderEpoch = -1, metadata = "" }) => ({
       partitionIndex: partition,
       committedOffset: offset,

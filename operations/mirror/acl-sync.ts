@@ -14,7 +14,7 @@ import type { Survey } from "./survey.ts";
 import { isStarting } from "./topic-sync.ts";
 
 export interface AclPlan {
-  /** All that belong at the target. */
+  /** Those of the selection that both ends have afterwards. */
   readonly wanted: readonly Acl[];
   readonly add: readonly Acl[];
   readonly remove: readonly Acl[];
@@ -63,6 +63,9 @@ export async function planAcls(ends: MirrorEnds, survey: Survey, selection: Sele
   const missing = wanted.filter(
     (acl) => !atTarget.has(keyOf(acl)) && !(owned.has(keyOf(acl)) && mayBeInUse(acl)),
   );
+  const closesMovedTopic = (acl: Acl): boolean =>
+    acl.permission === "DENY" && acl.resourceType === "TOPIC" && mayBeInUse(acl);
+  const add = missing.filter((acl) => !opensOwnTopic(acl) && !closesMovedTopic(acl));
   const revoked = here.filter((acl) => owned.has(keyOf(acl)) && !atSource.has(keyOf(acl)));
   const kept = revoked.filter(mayBeInUse);
   const keptKeys = new Set(kept.map(keyOf));
@@ -70,14 +73,18 @@ export async function planAcls(ends: MirrorEnds, survey: Survey, selection: Sele
     acls.length === 0 ? [] : [`the ACLs of ${aclsText(acls)} ${text}`];
   const onCluster = there.filter(({ resourceType }) => resourceType === "CLUSTER");
   return {
-    wanted,
-    add: missing.filter((acl) => !opensOwnTopic(acl)),
+    wanted: [...wanted.filter((acl) => atTarget.has(keyOf(acl))), ...add],
+    add,
     remove: revoked.filter((acl) => !mayBeInUse(acl)),
     forget: [...owned.keys()].filter((key) => !atSource.has(key) && !keptKeys.has(key)),
     notes: [
       ...about(
         missing.filter(opensOwnTopic),
         "are not copied, because they would open this cluster's own topics too; see `ottla acl add`",
+      ),
+      ...about(
+        missing.filter(closesMovedTopic),
+        "are not copied, because they would deny access to topics that have moved here; see `ottla acl add`",
       ),
       ...about(kept, "are gone at the source, but kept for what has moved here; see `ottla acl remove`"),
     ],

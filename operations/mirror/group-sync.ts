@@ -15,6 +15,8 @@ export interface GroupSyncOptions {
   isSelected(groupId: string): boolean;
   /** The copy's last stable offset; undefined for a partition whose offsets must not be copied now. */
   limitOf(partition: TopicPartition): number | undefined;
+  /** The id of the copy that `limitOf` speaks of, which `recover` may replace at any time. */
+  topicIdOf(topic: string): string | undefined;
   beforeWriting?(): Promise<void>;
   /**
    * changes: writes what differs. all: also removes offsets that the source no longer has. final: also waits
@@ -87,17 +89,18 @@ async function syncGroup(
   { target }: MirrorEnds,
   groupId: string,
   { there, here }: Record<"there" | "here", readonly GroupOffset[]>,
-  { limitOf, scope }: GroupSyncOptions,
+  { limitOf, topicIdOf, scope }: GroupSyncOptions,
   result: GroupSyncResult,
 ): Promise<void> {
   const leaderEpoch = scope === "final" ? copiedOffsetEpoch.final : copiedOffsetEpoch.running;
+  const topicIds = new Map([...there, ...here].map(({ topic }) => [topic, topicIdOf(topic)]));
   const commit = async (offsets: readonly GroupOffset[]): Promise<boolean> => {
     try {
       await alterGroupOffsets(
         target,
         groupId,
         offsets.map((one) => ({ ...one, leaderEpoch })),
-        -1,
+        topicIds,
       );
       return true;
     } catch (error) {

@@ -5,7 +5,7 @@
 // unreachable broker does not delay the others, least of all the report.
 import { messageOf } from "../../base/message-of.ts";
 import { sleep } from "../../base/with-timeout.ts";
-import { mirrorSettings, mirrorSilenceMs } from "../../proto/mirror.ts";
+import { mirrorProblem, mirrorSettings, mirrorSilenceMs } from "../../proto/mirror.ts";
 import { syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
 import { Copier, isSameCopy } from "./copier.ts";
@@ -183,6 +183,7 @@ export class Mirror {
       isSelected: groupFilter(this.#options.selection),
       scope: isSweep ? "all" : "changes",
       beforeWriting: () => this.#awaitRecords(),
+      topicIdOf: (topic) => this.copier.topics.get(topic)?.[0]?.topic.topicId,
       limitOf: ({ topic, partition }) => {
         const copy = this.copier.topics.get(topic)?.[partition];
         return copy?.isChecked ? copy.target.stable : undefined;
@@ -199,13 +200,33 @@ export class Mirror {
   async #awaitRecords(): Promise<void> {
     const { clock } = this.#ends.env;
     const { signal } = this.#abort;
+    const { nowMs: readWallMs } = await describeMirrors(this.#ends.target);
     const readMs = clock.monotonicMs();
     const isAwaited = ({ hasCaughtUp, caughtUpMs, trouble }: PartitionCopy): boolean =>
       hasCaughtUp &&
       caughtUpMs < readMs &&
       (trouble === null ||
         (trouble.kind === "transient" && clock.monotonicMs() - trouble.sinceMs < patienceMs));
-    while (this.copier.topics.values().some((copies) => copies.some(isAwaited))) {
+    const isBehind = ({ name, mirror }: MirroredTopic): boolean => {
+      const copies = this.copier.topics.get(name);
+      if (copies !== undefined) return copies.some(isAwaited);
+      // Another process copies this topic.
+      const { source, mirrors } = this.#survey;
+      const isHealthy = mirror.state === "MIRRORING" && mirrorProblem(mirror, mirrors.nowMs) === null;
+      return (
+        isHealthy &&
+        mirror.sourceClusterId === source.clusterId &&
+        mirror.caughtUpMs > 0 &&
+        mirror.caughtUpMs < readWallMs
+      );
+    };
+    for (;;) {
+      const behind = this.#survey.mirrors.topics.filter(isBehind).map(({ name }) => name);
+      const isLong = behind.length > 0 && clock.monotonicMs() - readMs > patienceMs;
+      this.#findings.set("waiting", {
+        notes: isLong ? [`group offsets wait until these topics catch up: ${someOf(behind)}`] : [],
+      });
+      if (behind.length === 0) return;
       await sleep(clock, 100, signal);
       signal.throwIfAborted();
     }

@@ -22,7 +22,7 @@ import {
   tryAlterMirrors,
 } from "./mirror-calls.ts";
 import { bySelection } from "./process-notes.ts";
-import { groupFilter, named, type Selection, schemasTopic, whyOnlyByName } from "./selection.ts";
+import { groupFilter, matcher, named, type Selection, schemasTopic, whyOnlyByName } from "./selection.ts";
 import { type Survey, type SurveyedTopic, surveyTopics } from "./survey.ts";
 import { failedText, mayHaveMissedTombstones } from "./topic-progress.ts";
 import { tombstoneMsOf } from "./topic-settings.ts";
@@ -73,7 +73,10 @@ export class Promotion {
     const schemas = known.filter(({ name }) => name === schemasTopic);
     for (const text of await new LateWrites().find(ends, schemas)) options.onMessage(`warning: ${text}`);
     // Two writable registries would give the same ids to different schemas.
-    const isPartial = promotion.leftBehind.some((name) => !name.startsWith("_") && !whyOnlyByName(name));
+    const isExcluded = matcher([...bySelection(survey, topics).keys()].flatMap((one) => one.excludeTopics));
+    const isPartial = promotion.leftBehind.some(
+      (name) => !isExcluded(name) && !name.startsWith("_") && !whyOnlyByName(name),
+    );
     if (options.topics.length === 0 && isPartial && schemas[0]?.action === "copy") {
       promotion.#topics = topics.filter(({ name }) => name !== schemasTopic);
       options.onMessage(
@@ -97,7 +100,7 @@ export class Promotion {
   /** The source's topics that have no copy here. */
   get leftBehind(): string[] {
     const left = this.#survey.topics.filter(({ action }) =>
-      ["create", "adopt", "return", "conflict"].includes(action),
+      ["create", "adopt", "return", "deleted", "conflict"].includes(action),
     );
     return left.map(({ name }) => name).filter((name) => !name.startsWith("__"));
   }
@@ -271,11 +274,12 @@ export class Promotion {
   ): Promise<{ groups: number; changed: string[] }> {
     const results = [];
     for (const [selection, topics] of bySelection(this.#survey, this.#topics)) {
-      const names = new Set(topics.map(({ name }) => name));
+      const ids = new Map(topics.map(({ name, target }) => [name, target!.topicId]));
       const result = await syncGroups(this.#ends, {
         scope,
         isSelected: this.#groupFilter(selection),
-        limitOf: (one) => (names.has(one.topic) ? limitOf(one) : undefined),
+        topicIdOf: (topic) => ids.get(topic),
+        limitOf: (one) => (ids.has(one.topic) ? limitOf(one) : undefined),
       });
       if (result.problems.length > 0) throw new Error(result.problems[0]);
       if (result.kept.length > 0) throw new Error(keptText(result.kept));

@@ -43,7 +43,8 @@ export async function planRecovery(ends: MirrorEnds, patterns: readonly string[]
   const possible = survey.topics.filter((one) => {
     const { action, settings, target } = one;
     if (settings === undefined || action === "reverse" || action === "return") return false;
-    if (action === "failed" || (action === "deleted" && target === undefined)) return true;
+    if (action === "failed" || (action === "deleted" && (target === undefined || patterns.length > 0)))
+      return true;
     const isIdle = action === "conflict" && (isReadOnly(target?.mirror) || hasTakenOver(one, survey));
     return areRelated(one, survey) && (isIdle || patterns.length > 0);
   });
@@ -60,7 +61,7 @@ export async function findDivergence(
   survey: Survey,
   onProgress?: (share: number) => void,
 ): Promise<DivergedRange[] | null> {
-  if (topic.target === undefined) return null;
+  if (topic.action === "deleted") return null;
   const isRelated = areRelated(topic, survey);
   const compared = isRelated ? await compareTopic(ends, { ...topic, action: "failed" }, onProgress) : [];
   const partitions = partitionsOf([topic.target!]);
@@ -90,8 +91,8 @@ export async function recoverTopic(
   { save, onProgress }: { save: SaveRecords; onProgress?: (share: number) => void },
 ): Promise<DivergedRange[] | null> {
   const { target } = ends;
-  const present = topic.target;
-  if (present === undefined) {
+  const present = topic.target!;
+  if (topic.action === "deleted") {
     const key = deletedNoteKey(topic.name, survey.source.clusterId, topic.source!.topicId);
     await alterMirrors(target, [], [{ key, value: null }]);
     return null;

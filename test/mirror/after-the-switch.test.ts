@@ -16,7 +16,9 @@ it("leaves the rights on a promoted topic to its new cluster", async () => {
   await pair.mirrorOnce();
   await pair.promote({ topics: ["t"] });
   await pair.run(source.admin.deleteAcls([acl("shop"), onOther]));
-  await pair.run(source.admin.createAcls([acl("*", { permission: "DENY" })]));
+  await pair.run(
+    source.admin.createAcls(["t", "*"].map((resourceName) => acl("*", { permission: "DENY", resourceName }))),
+  );
   await pair.run(target.admin.deleteAcls([acl("former")]));
   await pair.mirrorOnce("u");
   expect(await pair.run(target.admin.describeAcls())).toEqual([acl("shop")]);
@@ -84,11 +86,22 @@ it("copies no offset before the results of its records, and lets none expire in 
   await pair.mirrorOnce();
   await write(source, Array(20).fill("x".repeat(20_000)), "u");
   await commit(source, 2);
-  const stop = await pair.mirror({}, 20_000);
+  const stops = [await pair.mirror({ topics: ["t"] }), await pair.mirror({ topics: ["u"] }, 20_000)];
   await source.world.runFor(10_000);
-  stop();
+  for (const stop of stops) stop();
   await source.world.runFor(70_000);
   await pair.failOver();
   await source.world.runFor(5_000);
   expect(await committed(target)).toBe(1);
+});
+
+it("removes no right at the old cluster that was never copied", async () => {
+  const { pair, source, target } = await withTwoTopics(authorizer);
+  const wide = [acl("shop", { resourceName: "*" })];
+  await create(target, {}, "own");
+  await pair.run(source.admin.createAcls(wide));
+  await pair.mirrorOnce();
+  await pair.promote({ topics: ["t"] });
+  await new TwoClusters(target, source).mirrorOnce();
+  expect(await pair.run(source.admin.describeAcls())).toEqual(wide);
 });
