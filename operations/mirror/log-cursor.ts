@@ -78,7 +78,10 @@ export class LogCursor {
     this.start = Math.max(this.start, row.logStartOffset);
     const records = wholeBatches(row.records ?? new Uint8Array(0));
     if (records.length === 0 && this.#offset < Math.max(row.highWatermark, this.#knownEnd)) {
-      if (isolationLevel === 1 && this.#offset >= row.lastStableOffset) return await this.#fetch(0);
+      // Compaction may have left a gap just before the last stable offset.
+      const isHeld = isolationLevel === 1 && row.lastStableOffset < row.highWatermark;
+      const unstable = isHeld ? await this.#fetch(0) : [];
+      if (unstable.length > 0 && unstable[0]!.end > row.lastStableOffset) return unstable;
       throw failure(ErrorCode.OFFSET_NOT_AVAILABLE);
     }
     const ahead = (row.abortedTransactions ?? []).sort((one, other) => other.firstOffset - one.firstOffset);
