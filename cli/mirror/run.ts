@@ -101,6 +101,7 @@ export class ProgressMeter {
     const spanMs = nowMs - last.atMs;
     const rate = Math.round((1_000 * Math.max(0, bytes - last.bytes)) / spanMs);
     const stuck = copies.find(({ trouble }) => trouble !== null && nowMs - trouble.sinceMs > caughtUpMs);
+    if (stuck === undefined && sum(lagOf) === 0) return null;
     return [
       `${bytesText(bytes)} copied, ${bytesText(rate)}/s`,
       `${countText(sum(lagOf))} offsets to go`,

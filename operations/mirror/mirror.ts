@@ -5,6 +5,7 @@
 // unreachable broker does not delay the others, least of all the report.
 import { messageOf } from "../../base/message-of.ts";
 import { sleep } from "../../base/with-timeout.ts";
+import { hasClientCode } from "../../client/errors.ts";
 import { mirrorProblem, mirrorSettings, mirrorSilenceMs } from "../../proto/mirror.ts";
 import { syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
@@ -110,6 +111,11 @@ export class Mirror {
       // What the job found before the source went down matters to whoever fails over.
       const { problems = [], notes = [] } = this.#findings.get(job) ?? {};
       const earlier = problems.filter((text) => !text.startsWith(`${job}: `));
+      // Once everything has moved, the source may be switched off.
+      const isOver =
+        this.copier.topics.size === 0 && this.#survey.topics.some((one) => one.action === "moved");
+      if (isOver && hasClientCode(error, "TIMED_OUT", "CLUSTER_UNREACHABLE"))
+        return { problems: earlier, notes };
       return { problems: [...earlier, `${job}: ${messageOf(error)}`], notes };
     });
     if (this.#abort.signal.aborted) return;

@@ -61,8 +61,11 @@ export class Promotion {
   static async prepare(ends: MirrorEnds, options: PromotionOptions): Promise<Promotion> {
     const survey = await surveyTopics(ends, () => true);
     const known = survey.topics.filter(({ action }) => ["copy", "failed", "moved"].includes(action));
+    const orphans = known.filter(({ source }) => source === undefined && options.topics.length === 0);
+    for (const { name } of orphans)
+      options.onMessage(`warning: ${name} is no longer at the source, and stays a read-only copy`);
     const topics = named(known, options.topics, `mirrored from cluster ${survey.source.clusterId}`).filter(
-      ({ action }) => action !== "moved",
+      (one) => one.action !== "moved" && !orphans.includes(one),
     );
     const lost = topics.find((one) => !isFollowed(one));
     if (lost !== undefined)

@@ -22,7 +22,7 @@ import {
   type SurveyedTopic,
   surveyTopics,
 } from "./survey.ts";
-import { creationOf } from "./topic-sync.ts";
+import { creationOf, isFollowed } from "./topic-sync.ts";
 
 export interface DivergedRange extends TopicPartition {
   readonly from: number;
@@ -45,6 +45,7 @@ export async function planRecovery(ends: MirrorEnds, patterns: readonly string[]
     if (settings === undefined || action === "reverse" || action === "return") return false;
     if (action === "failed" || (action === "deleted" && (target === undefined || patterns.length > 0)))
       return true;
+    if (action === "copy" && !isFollowed(one)) return true;
     const isIdle = action === "conflict" && (isReadOnly(target?.mirror) || hasTakenOver(one, survey));
     return areRelated(one, survey) && (isIdle || patterns.length > 0);
   });

@@ -105,3 +105,14 @@ it("removes no right at the old cluster that was never copied", async () => {
   await new TwoClusters(target, source).mirrorOnce();
   expect(await pair.run(source.admin.describeAcls())).toEqual(wide);
 });
+
+it("recovers a recreated topic at once, and promotes around a deleted one", async () => {
+  const { pair, source, target } = await withTwoTopics();
+  await pair.mirrorOnce();
+  await pair.run(source.admin.deleteTopics(["t", "u"]));
+  await create(source);
+  expect(await pair.recover()).toEqual(["a", "b"]);
+  await pair.promote();
+  await write(target, ["c"]);
+  expect(await read(target)).toEqual(["0:c"]);
+});
