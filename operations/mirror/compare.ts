@@ -6,6 +6,7 @@
 import { forEachAtOnce } from "../../base/for-each-at-once.ts";
 import { murmur2 } from "../../client/producer/accumulator.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";
+import { readTransactionMarker } from "../../proto/batch/control.ts";
 import { fingerprintOf, isIntact, maybeSameBatch } from "../../proto/batch/fingerprint.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { type ReadRecord, readRecords } from "../../proto/batch/read.ts";
@@ -154,6 +155,10 @@ class Pass {
     const id = batch.producerId(bytes, 0);
     const epoch = batch.producerEpoch(bytes, 0);
     const open = this.#open.get(id);
+    // A commit raises the epoch by one at most, so this one belongs to a later transaction.
+    const isLater = open !== undefined && open.offset >= this.#floor && epoch > open.epoch + 1;
+    if (isLater && isMarker(bytes) && readTransactionMarker(bytes, 0)?.isCommit)
+      this.#differ(open.offset, missedMarkerText);
     if (isMarker(bytes)) this.#open.delete(id);
     else if (batch.isControl(bytes, 0)) return;
     else if (open === undefined || open.offset < this.#floor) this.#open.set(id, { offset: base, epoch });

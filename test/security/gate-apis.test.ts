@@ -20,7 +20,11 @@ const cases = Object.entries(gateCases).flatMap(([name, ofApi]) =>
 );
 
 test("every offered API has a case", async () => {
-  const { apiKeys } = (await fixture.send("ApiVersions", {}, 0))!;
+  const { apiKeys } = (await fixture.send(
+    "ApiVersions",
+    { clientSoftwareName: "ottla", clientSoftwareVersion: "1" },
+    3,
+  ))!;
   const offered = apiKeys.map(({ apiKey }) => apiByKey(apiKey)!);
   // The connection itself answers the requests of a login.
   const gated = offered.filter((api) => !isLoginApi(api)).map(({ name }) => name);

@@ -65,6 +65,7 @@ const bugs: Readonly<Record<string, string>> = {
   "mirror-restores-4": "a running mirror ignored the older leader epochs of a restored source",
   "mirror-1798804198-18": "a group's offset was copied into the topic that recover had just emptied",
   "mirror-1798804198-48": "a comparison waited forever in a gap before an open transaction",
+  "mirror-1798804529-7": "a later commit marker stood in for an abort marker that the mirror had missed",
   "mirror-purges-20":
     "a transaction stayed open in a copy that had missed its marker, and nothing reported it",
   "mirror-purges-5": "recover did not save a transaction that a failover had aborted and compaction removed",
