@@ -51,14 +51,14 @@ export async function compareTopic(
   const wanted = partitionsOf([{ name, partitions: Math.min(source!.partitions, target!.partitions) }]);
   const starts = await offsetsOf(ends.target, wanted, "start");
   const copyEnds = await offsetsOf(ends.target, wanted, "end");
+  const isCompacted = Number.isFinite(tombstoneMsOf(settings));
+  const stableEnds = isCompacted ? await offsetsOf(ends.source, wanted, "stable") : [];
   const sourceEnds = await offsetsOf(ends.source, wanted, "end");
   const ranges = wanted.map((one, at): Range => {
     // A topic that has moved has new records of its own.
     const end = action === "moved" ? Math.min(copyEnds[at]!, sourceEnds[at]!) : copyEnds[at]!;
     return { ...one, start: Math.min(starts[at]!, end), end, sourceEnd: sourceEnds[at]! };
   });
-  const isCompacted = Number.isFinite(tombstoneMsOf(settings));
-  const stableEnds = isCompacted ? await offsetsOf(ends.source, wanted, "stable") : [];
   const total = ranges.reduce((sum, { start, end }) => sum + end - start, 0);
   let done = 0;
   const advance = (offsets: number): void => onProgress(Math.min(1, (done += offsets) / total));
@@ -74,7 +74,28 @@ export async function compareTopic(
       if (result?.difference) break;
     }
   });
-  return results;
+  return isCompacted ? await withStuckTransactions(ends, results, stableEnds) : results;
+}
+
+/**
+ * Fetches may skip the empty batch that keeps a transaction open. But a copy that has reached the source's
+ * end must also have reached the last stable offset that the source had before.
+ */
+async function withStuckTransactions(
+  ends: MirrorEnds,
+  results: readonly Comparison[],
+  sourceStable: readonly number[],
+): Promise<Comparison[]> {
+  const copyEnds = await offsetsOf(ends.target, results, "end");
+  const copyStable = await offsetsOf(ends.target, results, "stable");
+  const sourceStarts = await offsetsOf(ends.source, results, "start");
+  return results.map((one, at) => {
+    const offset = copyStable[at]!;
+    const isStuck = copyEnds[at]! >= one.sourceEnd && Math.max(offset, sourceStarts[at]!) < sourceStable[at]!;
+    return isStuck && one.difference === null
+      ? { ...one, difference: { offset, text: missedMarkerText } }
+      : one;
+  });
 }
 
 export function differenceText({ topic, partition, difference }: Comparison): string {
@@ -205,7 +226,9 @@ class Pass {
       // Compaction also removes records without a key.
       else if (key === null || !this.#isInShare(this.#hash(key))) continue;
       else if (value === null) this.#unmatched[side].delete(this.#hash(key));
-      else this.#unmatched[side].set(this.#hash(key), offset);
+      // The other end may know that this transaction was aborted.
+      else if ((side === "copy" ? copy : source)!.outcome === "committed")
+        this.#unmatched[side].set(this.#hash(key), offset);
     }
   }
 
@@ -217,7 +240,8 @@ class Pass {
       if (one === null) return;
       if (isMarker(one.bytes))
         for (const id of this.#open.keys())
-          if ((id - batch.producerId(one.bytes, 0)) % producerIdShift === 0) this.#open.delete(id);
+          if (Math.abs(id - batch.producerId(one.bytes, 0)) === (side === "copy" ? 0 : producerIdShift))
+            this.#open.delete(id);
       if (one.outcome !== "aborted") for (const { key } of this.#recordsOf(one)) this.#match(key);
     }
   }

@@ -66,6 +66,8 @@ const bugs: Readonly<Record<string, string>> = {
   "mirror-1798804198-18": "a group's offset was copied into the topic that recover had just emptied",
   "mirror-1798804198-48": "a comparison waited forever in a gap before an open transaction",
   "mirror-1798804529-7": "a later commit marker stood in for an abort marker that the mirror had missed",
+  "mirror-1798804821-99": "verify took aborted records whose marker was not copied yet for a difference",
+  "mirror-1798804821-58": "a copy's transaction stayed open forever, and its verification passed",
   "mirror-purges-20":
     "a transaction stayed open in a copy that had missed its marker, and nothing reported it",
   "mirror-purges-5": "recover did not save a transaction that a failover had aborted and compaction removed",
