@@ -97,12 +97,22 @@ const needsHistory = skipWhen(isInHistory(release) ? null : "release 0.4 is not 
 
 it("beside a 0.4 broker, a total is complete or withheld", { timeout, ...needsHistory }, async () => {
   using earlier = earlierRelease(release);
-  let oldId = 3;
+  let oldId = -1;
   await using running = await runCluster({
     brokers: 3,
     launcherOf: (id) => (id === oldId ? earlier.launcher : undefined),
   });
   const { admin, cluster } = running;
+  // A new cluster has a level that release 0.4 does not know.
+  await admin.updateFeatures([{ feature: "metadata.version", level: 5, kind: "downgrade" }]);
+  await expect
+    .poll(() => admin.describeFeatures(3))
+    .toContainEqual(expect.objectContaining({ finalized: 5 }));
+  await cluster.stopBroker(3);
+  oldId = 3;
+  cluster.startBroker(3);
+  await cluster.ready({ timeoutMs: 60_000, only: 3 });
+  await expect.poll(async () => (await admin.describeCluster()).brokers).toHaveLength(3);
   await fallBehind(running, { groups: 20, partitions: 12, replicas: 2 });
   const groups = await admin.describeGroups(range(20).map((n) => `g${n}`));
   const upgraded = groups.filter(({ coordinator }) => coordinator.id !== oldId);

@@ -18,6 +18,7 @@ const copied = [
   "cluster",
   "services",
   "client",
+  "operations",
   "streams",
   "connect",
   "test/sim",
