@@ -1,8 +1,8 @@
 // shell: one client connection: decodes requests, calls their handlers, and writes the responses in the order
 // of the requests.
 //
-// Invariants: requests start in order and one at a time, as in Kafka. Only consecutive Produce or
-// OffsetCommit requests are handled concurrently: each is appended before the next starts, and only the
+// Invariants: requests start in order and one at a time, as in Kafka. Only consecutive requests of one of
+// the `appendingApis` are handled concurrently: each is appended before the next starts, and only the
 // acknowledgements wait. (The first batches of a transaction wait for its coordinator, and are then appended
 // in their order.) The responses of one turn are sent in one write. While too many requests or bytes wait, or
 // the client does not read its responses, nothing more is read or started. A request that cannot be served
