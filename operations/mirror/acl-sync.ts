@@ -3,7 +3,7 @@
 
 import { createAcls, deleteAcls, describeAcls } from "../../client/admin/acl-calls.ts";
 import type { AdminCalls } from "../../client/admin/admin-calls.ts";
-import { hasBrokerCode } from "../../client/errors.ts";
+import { hasBrokerCode, hasClientCode } from "../../client/errors.ts";
 import { hasMovedHere, isCopy } from "../../proto/mirror.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import { aclKey } from "../../proto/security/acl-filter.ts";
@@ -42,9 +42,35 @@ async function aclsOf(calls: AdminCalls): Promise<Acl[] | "disabled" | "denied">
   }
 }
 
+/** The ACLs that the source has copied from the target, under the keys of the target's notes. */
+async function copiedFromTarget(
+  ends: MirrorEnds,
+  { source, target }: Survey,
+): Promise<{ keys: string[]; isStillCopying: boolean }> {
+  const prefix = aclNoteKey(target.clusterId);
+  try {
+    const { topics, notes } = await describeMirrors(ends.source, prefix);
+    return {
+      keys: [...notes.keys()].map((key) => aclNoteKey(source.clusterId) + key.slice(prefix.length)),
+      isStillCopying: topics.some(
+        ({ mirror }) => mirror.state === "MIRRORING" && mirror.sourceClusterId === target.clusterId,
+      ),
+    };
+  } catch (error) {
+    // Without this right, no ACLs are copied anyway.
+    const isDenied = hasBrokerCode(error, "CLUSTER_AUTHORIZATION_FAILED");
+    if (isDenied || hasClientCode(error, "UNSUPPORTED_BY_BROKER")) return { keys: [], isStillCopying: false };
+    throw error;
+  }
+}
+
 export async function planAcls(ends: MirrorEnds, survey: Survey, selection: Selection): Promise<AclPlan> {
   const notCopied = (why: string): AclPlan => ({ ...nothing, notes: [`ACLs are not copied: ${why}`] });
-  const there = selection.acls ? await aclsOf(ends.source) : "disabled";
+  if (!selection.acls) return nothing;
+  // With mirrors in both directions, an ACL that was revoked here must not return from its own copy.
+  const { keys, isStillCopying } = await copiedFromTarget(ends, survey);
+  const echoes = new Set(isStillCopying ? keys : []);
+  const there = await aclsOf(ends.source);
   if (there === "disabled") return nothing;
   if (there === "denied")
     return notCopied("that needs DESCRIBE on the source cluster. Grant it, or add --no-acls");
@@ -61,7 +87,8 @@ export async function planAcls(ends: MirrorEnds, survey: Survey, selection: Sele
   const wanted = there.filter(isWanted);
   // Once applications have moved here, the old cluster neither takes their rights nor brings any back.
   const missing = wanted.filter(
-    (acl) => !atTarget.has(keyOf(acl)) && !(owned.has(keyOf(acl)) && mayBeInUse(acl)),
+    (acl) =>
+      !atTarget.has(keyOf(acl)) && !echoes.has(keyOf(acl)) && !(owned.has(keyOf(acl)) && mayBeInUse(acl)),
   );
   const closesMovedTopic = (acl: Acl): boolean =>
     acl.permission === "DENY" && acl.resourceType === "TOPIC" && mayBeInUse(acl);
@@ -136,17 +163,8 @@ function aclRules(
 }
 
 /** After a failover, the ACLs that were copied from the target become the source's to revoke. */
-export async function claimAcls(ends: MirrorEnds, { source, target }: Survey): Promise<void> {
-  const prefix = aclNoteKey(target.clusterId);
-  const keys = await describeMirrors(ends.source, prefix).then(
-    ({ notes }) => [...notes.keys()],
-    // Without this right, no ACLs are copied anyway.
-    (error) => (hasBrokerCode(error, "CLUSTER_AUTHORIZATION_FAILED") ? [] : Promise.reject(error)),
-  );
-  const claimed = keys.map((key) => ({
-    key: aclNoteKey(source.clusterId) + key.slice(prefix.length),
-    value: "",
-  }));
+export async function claimAcls(ends: MirrorEnds, survey: Survey): Promise<void> {
+  const claimed = (await copiedFromTarget(ends, survey)).keys.map((key) => ({ key, value: "" }));
   await alterMirrors(ends.target, [], claimed);
 }
 

@@ -116,3 +116,23 @@ it("recovers a recreated topic at once, and promotes around a deleted one", asyn
   await write(target, ["c"]);
   expect(await read(target)).toEqual(["0:c"]);
 });
+
+it("brings no revoked right back while mirrors run in both directions", async () => {
+  const { pair, source, target } = await withTwoTopics(authorizer);
+  const onGroup = (name: string) => acl(name, { resourceType: "GROUP", operation: "READ" });
+  await pair.run(source.admin.createAcls([onGroup("early")]));
+  await pair.mirrorOnce();
+  await pair.promote({ topics: ["t"] });
+  await pair.run(source.admin.createAcls([onGroup("late")]));
+  await pair.run(target.admin.createAcls([onGroup("new"), onGroup("kept")]));
+  await pair.mirror();
+  const back = new TwoClusters(target, source);
+  await back.mirrorOnce();
+  await pair.run(source.admin.deleteAcls([onGroup("early"), onGroup("late")]));
+  await pair.run(target.admin.deleteAcls([onGroup("new")]));
+  await source.world.runFor(15_000);
+  await back.mirrorOnce();
+  expect(await pair.run(source.admin.describeAcls())).toEqual([onGroup("kept")]);
+  expect(await pair.run(target.admin.describeAcls())).not.toContainEqual(onGroup("new"));
+  expect(pair.messages.join()).toContain("are gone at the source, but kept");
+});
