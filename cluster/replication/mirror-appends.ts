@@ -18,6 +18,8 @@ export interface MirrorWrite {
   readonly expectedEnd: number;
   /** Without records, a start beyond the log end makes the log skip to there. */
   readonly logStartOffset: number;
+  /** The ids of producers whose transactions outlast such a skip. */
+  readonly continuing: readonly number[];
   /** Changed in place. */
   readonly records: Uint8Array | null;
 }
@@ -35,7 +37,7 @@ export class MirrorAppends {
   }
 
   /** May append only a part: the log end shows how much. Throws BrokerError. */
-  append({ expectedEnd, logStartOffset, records }: MirrorWrite): void {
+  append({ expectedEnd, logStartOffset, continuing, records }: MirrorWrite): void {
     const { log } = this.#leader;
     if (this.#host.config.mirror?.state !== "MIRRORING")
       throw new BrokerError("INVALID_UPDATE_VERSION", "the topic is not being mirrored");
@@ -45,7 +47,7 @@ export class MirrorAppends {
     this.followStart(logStartOffset);
     this.#leader.requireMinIsr();
     if (records !== null && records.length > 0) this.#appendBatches(records);
-    else if (logStartOffset > log.end) this.#skipTo(logStartOffset);
+    else if (logStartOffset > log.end) this.#skipTo(logStartOffset, new Set(continuing));
   }
 
   followStart(logStartOffset: number): void {
@@ -63,10 +65,10 @@ export class MirrorAppends {
   }
 
   /** Aborts the open transactions of the source's producers. */
-  abortOpen(): void {
+  abortOpen(open = this.#open()): void {
     const { log, leaderEpoch } = this.#leader;
     const { codecs, clock } = this.#host.context;
-    for (const { producerId, producerEpoch, coordinatorEpoch } of this.#open()) {
+    for (const { producerId, producerEpoch, coordinatorEpoch } of open) {
       const place = { codecs, baseOffset: log.end, leaderEpoch, timestamp: clock.wallMs() };
       const end = { producerId, producerEpoch, coordinatorEpoch, isCommit: false };
       this.#leader.appendAtOffsets(buildEndTransactionMarker({ ...place, ...end }));
@@ -93,10 +95,14 @@ export class MirrorAppends {
   }
 
   /** The skipped offsets may have held markers. The records of those transactions are deleted anyway. */
-  #skipTo(offset: number): void {
-    if (this.#open().length > offset - this.#leader.log.end)
-      throw new BrokerError("INVALID_TXN_STATE", "the source has deleted the ends of open transactions");
-    this.abortOpen();
+  #skipTo(offset: number, continuing: ReadonlySet<number>): void {
+    const ended = this.#open().filter(({ producerId }) => !continuing.has(producerId));
+    if (ended.length > offset - this.#leader.log.end)
+      throw new BrokerError(
+        "INVALID_TXN_STATE",
+        "the source has deleted the ends of open transactions; if this lasts, run `ottla mirror recover TOPIC`",
+      );
+    this.abortOpen(ended);
     this.#bridgeTo(offset);
   }
 

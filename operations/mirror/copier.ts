@@ -4,7 +4,7 @@ import { areDifferentTopics } from "../../client/cluster/metadata-cache.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { MirrorEnds } from "./ends.ts";
 import { Lane, type LaneDeps } from "./lane.ts";
-import { type MirroredTopic, PartitionCopy, type TroubleKind } from "./partition-copy.ts";
+import { type FollowedTopic, type MirroredTopic, PartitionCopy, type TroubleKind } from "./partition-copy.ts";
 
 /** The lanes share this, so that memory does not grow with the number of brokers or partitions. */
 const fetchBytesTotal = 8 * 1024 * 1024;
@@ -54,7 +54,7 @@ export class Copier {
   }
 
   /** Replaces the topics to copy. */
-  follow(topics: readonly MirroredTopic[]): void {
+  follow(topics: readonly FollowedTopic[]): void {
     const clusters = [this.#deps.source.cluster, this.#deps.target.cluster];
     const wanted = new Map(topics.map((one) => [one.name, one]));
     for (const [name, copies] of this.#topics) {
@@ -65,6 +65,7 @@ export class Copier {
     }
     for (const topic of topics) {
       const copies = this.#topics.get(topic.name) ?? [];
+      for (const copy of copies) copy.topic = topic;
       while (copies.length < topic.partitions) copies.push(new PartitionCopy(topic, copies.length));
       this.#topics.set(topic.name, copies);
       for (const cluster of clusters) cluster.track(topic.name);

@@ -10,7 +10,9 @@ import { brokerError } from "../../client/errors.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { MirrorEnds } from "./ends.ts";
+import { findContinuing, findUndecidable } from "./open-ends.ts";
 import type { LogState, PartitionCopy, Write } from "./partition-copy.ts";
+import { mayHaveMissedTombstones } from "./topic-progress.ts";
 
 export interface LaneDeps extends MirrorEnds {
   readonly signal: AbortSignal;
@@ -26,7 +28,12 @@ interface Item {
 }
 
 type End = "source" | "target";
-type WriteItem = Item & { readonly write: Partial<Write> };
+
+interface WriteItem<W = Write> extends Item {
+  write: W & { readonly continuing?: number[] };
+  /** True if the source may have removed markers from among the offsets of this write. */
+  readonly isDoubtful?: boolean;
+}
 
 /** The target writes some while it syncs the others. */
 const appendsInFlightMax = 4;
@@ -66,6 +73,11 @@ export class Lane {
       if (due.length > 0) await this.#align(due).catch((error) => this.#fail(due, "source", error));
       const aligned = [...this.copies].filter((one) => one.isAligned).map(itemOf);
       const writes = aligned.length === 0 ? [] : await this.#fetch(aligned);
+      for (const item of writes.filter(({ isDoubtful }) => isDoubtful)) {
+        await Promise.all(appending);
+        if (isCurrent(item))
+          await this.#checkOpen(item).catch((error) => this.#fail([item], "source", error));
+      }
       if (appending.length === appendsInFlightMax) await appending.shift();
       appending.push(this.#append(writes.filter(isCurrent)));
       const bytes = writes.reduce((sum, { write }) => sum + (write.records?.length ?? 0), 0);
@@ -140,13 +152,19 @@ export class Lane {
           if (row.errorCode !== ErrorCode.NONE) throw brokerError("fetch", row.errorCode);
           copy.source = { start: row.logStartOffset, end: row.highWatermark };
         }
+        const { compactions, topic } = copy;
         const write = copy.fetched(
           row === "unchanged" ? noRecords : (row.records ?? noRecords),
           sentMs,
           env.codecs,
         );
         if (write === null) continue;
-        writes.push({ ...item, write });
+        const isDoubtful =
+          write.records === null
+            ? copy.lacksRoom && write.end > write.expectedEnd
+            : copy.compactions > compactions &&
+              mayHaveMissedTombstones(topic.mirror, env.clock.wallMs(), topic.tombstoneMs);
+        writes.push({ ...item, write, isDoubtful });
         if (this.copies.delete(copy)) this.copies.add(copy);
       } catch (error) {
         this.#fail([item], "source", error);
@@ -185,15 +203,27 @@ export class Lane {
     return response.throttleTimeMs > 0 && response.responses.length === 0 ? null : results;
   }
 
+  /** The earlier writes must be done, so that the target knows which transactions are open before this one. */
+  async #checkOpen(item: WriteItem): Promise<void> {
+    const { copy, write } = item;
+    const at = { topic: copy.topic.name, partition: copy.partition };
+    if (write.records === null)
+      item.write = { ...write, continuing: await findContinuing(this.#deps, at, write) };
+    else if (copy.target.stable < write.expectedEnd) {
+      const offset = await findUndecidable(this.#deps, at, write);
+      const text = `it fell behind compaction, which hides how the transaction at offset ${offset} ended`;
+      if (offset !== null && isCurrent(item)) copy.fail("certain", text, this.#deps.env.clock.monotonicMs());
+    }
+  }
+
   async #append(items: readonly WriteItem[]): Promise<void> {
     if (items.length === 0) return;
     const logs = await this.#toTarget(items);
-    for (const [at, item] of items.entries())
-      if (isCurrent(item)) item.copy.appended(item.write as Write, logs[at]!);
+    for (const [at, item] of items.entries()) if (isCurrent(item)) item.copy.appended(item.write, logs[at]!);
   }
 
   /** Never rejects: an item that has failed is no longer current. */
-  async #toTarget(items: readonly WriteItem[]): Promise<LogState[]> {
+  async #toTarget(items: readonly WriteItem<Partial<Write>>[]): Promise<LogState[]> {
     const { source, target } = this.#brokers;
     const body = { timeoutMs: commitTimeoutMs, partitions: items.map(({ write }) => write) };
     try {
@@ -206,9 +236,8 @@ export class Lane {
       for (const [at, item] of items.entries()) {
         const { errorCode, errorMessage } = response.partitions[at] ?? response;
         if (errorCode === ErrorCode.NONE || !isCurrent(item)) continue;
-        const nowMs = this.#deps.env.clock.monotonicMs();
-        if (errorCode === ErrorCode.INVALID_TXN_STATE) item.copy.fail("certain", `${errorMessage}`, nowMs);
-        else this.#fail([item], "target", brokerError("append", errorCode, errorMessage));
+        item.copy.lacksRoom ||= errorCode === ErrorCode.INVALID_TXN_STATE;
+        this.#fail([item], "target", brokerError("append", errorCode, errorMessage));
         // Another process has copied these records.
         if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) item.copy.trouble = null;
       }

@@ -14,7 +14,7 @@ import { type MirrorEnds, someOf } from "./ends.ts";
 import { keptText, syncGroups } from "./group-sync.ts";
 import { LateWrites } from "./late-writes.ts";
 import { changeOf, describeMirrors, tryAlterMirrors } from "./mirror-calls.ts";
-import type { MirroredTopic, PartitionCopy } from "./partition-copy.ts";
+import type { FollowedTopic, MirroredTopic, PartitionCopy } from "./partition-copy.ts";
 import { notesFor } from "./process-notes.ts";
 import { groupFilter, type Selection, schemasTopic, topicFilter } from "./selection.ts";
 import { type Survey, type SurveyedTopic, surveyTopics, topicsLeft } from "./survey.ts";
@@ -248,7 +248,6 @@ export class Mirror {
     const { selection, onMessage } = this.#options;
     const mirrors = await describeMirrors(target);
     const times = { nowMs: mirrors.nowMs, monotonicMs: env.clock.monotonicMs() };
-    const settings = new Map(this.#survey.topics.map((one) => [one.name, one.settings]));
     const changes = mirrors.topics.flatMap((topic) => {
       const { name, mirror } = topic;
       const copies = this.copier.topics.get(name);
@@ -256,7 +255,7 @@ export class Mirror {
         return [];
       const report = this.#progressOf(copies).report(mirror, {
         ...times,
-        tombstoneMs: tombstoneMsOf(settings.get(name)),
+        tombstoneMs: copies[0]!.topic.tombstoneMs,
       });
       if (report.problem && (!mirror.problem || report.state))
         onMessage("warning", `topic ${name}: ${report.problem}`);
@@ -313,7 +312,7 @@ export class Mirror {
 }
 
 /** Someone may have added partitions to the copy. */
-export function copiedPart({ source, target }: SurveyedTopic): MirroredTopic {
+export function copiedPart({ source, settings, target }: SurveyedTopic): FollowedTopic {
   const partitions = Math.min(target!.partitions, source?.partitions ?? target!.partitions);
-  return { ...(target as MirroredTopic), partitions };
+  return { ...(target as MirroredTopic), partitions, tombstoneMs: tombstoneMsOf(settings) };
 }

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { realCodecs as codecs } from "../../base/real/codecs.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
 import { fingerprintOf } from "../../proto/batch/fingerprint.ts";
-import { type LogState, type MirroredTopic, PartitionCopy } from "./partition-copy.ts";
+import { type FollowedTopic, type LogState, PartitionCopy } from "./partition-copy.ts";
 
 function batchAt(baseOffset: number, value = "v", producerId = 7): Uint8Array {
   const records = [{ key: null, value: Buffer.from(value), timestamp: 1 }];
@@ -12,7 +12,7 @@ function batchAt(baseOffset: number, value = "v", producerId = 7): Uint8Array {
 
 /** The target has offset 0. */
 function aligned(): PartitionCopy {
-  const copy = new PartitionCopy({ name: "t" } as MirroredTopic, 0);
+  const copy = new PartitionCopy({ name: "t" } as FollowedTopic, 0);
   const log = {
     logStartOffset: 0,
     highWatermark: 1,

@@ -19,6 +19,11 @@ export interface MirroredTopic {
   readonly mirror: TopicMirror;
 }
 
+export interface FollowedTopic extends MirroredTopic {
+  /** See `tombstoneMsOf`. */
+  readonly tombstoneMs: number;
+}
+
 export type LogState = ResponseOf<"MirrorAppend">["partitions"][number];
 
 export interface Write {
@@ -43,7 +48,7 @@ const magicAt = 16;
 const producerIdAt = 43;
 
 export class PartitionCopy {
-  readonly topic: MirroredTopic;
+  topic: FollowedTopic;
   readonly partition: number;
   /** Rises when the copy becomes unaligned, which voids the requests in flight. */
   generation = 0;
@@ -61,6 +66,8 @@ export class PartitionCopy {
   missed = 0;
   /** Counts the batches that the source had compacted, or compacted up to, before they were copied. */
   compactions = 0;
+  /** True after a skip was refused, because it had no room for aborting all open transactions. */
+  lacksRoom = false;
   readonly copied = { bytes: 0, offsets: 0 };
   /** Where the target's log ends once the writes in flight are done; -1 while unaligned. */
   #position = -1;
@@ -69,7 +76,7 @@ export class PartitionCopy {
   #goal: { readonly end: number; readonly atMs: number } | null = null;
   #writesInFlight = 0;
 
-  constructor(topic: MirroredTopic, partition: number) {
+  constructor(topic: FollowedTopic, partition: number) {
     this.topic = topic;
     this.partition = partition;
   }
@@ -161,6 +168,7 @@ export class PartitionCopy {
       this.copied.offsets += offsets;
     } else if (hasBegun) this.missed += offsets;
     this.#writesInFlight--;
+    this.lacksRoom = false;
     this.trouble = null;
     this.#noteTarget(log);
     // A long gap takes several requests.

@@ -70,6 +70,9 @@ const bugs: Readonly<Record<string, string>> = {
   "mirror-1798804821-58": "a copy's transaction stayed open forever, and its verification passed",
   "mirror-purges-20":
     "a transaction stayed open in a copy that had missed its marker, and nothing reported it",
+  "mirror-overtakes-35": "a topic failed when a skip had fewer offsets than the copy had open transactions",
+  "mirror-purges-28": "with Kafka 3's transactions, a later marker committed aborted records in a copy",
+  "mirror-purges-10": "a copy failed again after every recovery, over a transaction without records",
   "mirror-purges-5": "recover did not save a transaction that a failover had aborted and compaction removed",
 };
 

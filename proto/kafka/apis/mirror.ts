@@ -57,6 +57,8 @@ export const MirrorAppend = defineApi("MirrorAppend", {
       // -1 changes nothing, and asks where the log ends.
       field("expectedEnd", "int64", "0+; = -1"),
       field("logStartOffset", "int64", "0+"),
+      // Producers whose open transactions are not aborted when the log skips to `logStartOffset`.
+      field("continuing", "[]int64", "0+"),
       field("records", "records", "0+; null 0+"),
     ]),
   ],

@@ -2298,6 +2298,7 @@ export interface MirrorAppendRequestMirrorAppendPartition {
   partition: number;
   expectedEnd: number;
   logStartOffset: number;
+  continuing: number[];
   records: Uint8Array | null;
 }
 

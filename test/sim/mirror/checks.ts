@@ -96,8 +96,23 @@ export class LogChecks {
       );
     }
     for (const entry of added) history.entries.set(entry.offset, entry);
+    if (mirror?.state === "MIRRORING" && replica.id.topicName === compactedTopic)
+      for (const commit of added.filter(({ kind }) => kind === "commit"))
+        this.#observeCommit(replica, commit, this.history(replica, mirror.sourceTopicId));
     history.start = Math.max(history.start, start);
     history.end = Math.max(history.end, end);
+  }
+
+  /** Compaction soon removes aborted records that a later marker has committed, so this cannot wait. */
+  #observeCommit(replica: Partition, { offset, producerId }: Entry, source: History): void {
+    const earlier = (history: History): Entry[] =>
+      [...history.entries.values()].filter((one) => one.offset < offset);
+    const own = earlier(this.history(replica)).filter((one) => one.producerId === producerId);
+    const markers = earlier(source).filter((one) => isMarker(one) && one.producerId === producerId - 2 ** 40);
+    const aborted = own
+      .slice(own.findLastIndex(isMarker) + 1)
+      .filter((one) => markers.find((marker) => marker.offset > one.offset)?.kind === "abort");
+    this.#none("mirror: committed views and compacted tables agree", replica, "commits aborted", aborted);
   }
 
   /** For a topic that has caught up or was promoted. Both clusters must be settled. */
@@ -164,7 +179,10 @@ export class LogChecks {
     }
   }
 
-  /** True if the source removed a tombstone or marker of the compacted topic before it was copied. */
+  /**
+   * True if the source removed a tombstone or marker of the compacted topic before it was copied. Also if it
+   * removed records of a transaction that is open in the copy, which then cannot recognize their marker.
+   */
   hasMissedCompaction({ source, target }: Direction, topic: string): boolean {
     const hasMissed = (replica: Partition): boolean => {
       const here = this.history(replica);
@@ -173,9 +191,15 @@ export class LogChecks {
         (one) => (one.value === null || isMarker(one)) && !here.has(one),
       );
       const originals = source.replicas(topic)[replica.id.partition] ?? [];
+      const copied = entriesOf(replica, replica.lastStableOffset);
+      const open = copied.filter(
+        (one, at) =>
+          one.kind === "transactional" &&
+          !copied.slice(at).some((later) => isMarker(later) && later.producerId === one.producerId),
+      );
       return (
         lacking.some(({ offset }) => offset < here.end) ||
-        originals.some((one) => without(lacking, entriesOf(one)).length > 0)
+        originals.some((one) => without([...lacking, ...open], entriesOf(one)).length > 0)
       );
     };
     return topic === compactedTopic && target.replicas(topic).flat().some(hasMissed);

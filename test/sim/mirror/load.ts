@@ -14,7 +14,7 @@ import type { Site } from "./site.ts";
 /** Nothing is ever removed from this topic. */
 export const keptTopic = "events";
 export const compactedTopic = "table";
-const trimmedTopic = "trimmed";
+export const trimmedTopic = "trimmed";
 export const groups = ["billing", "search"];
 const producerKinds = ["plain", "idempotent", "transactional", "transactional"] as const;
 
@@ -88,7 +88,7 @@ export class Load {
   produce(site: Site, everyMs: number, onlyTopic?: string): void {
     for (const kind of producerKinds) {
       const options = {
-        bootstrap: site.bootstrap,
+        bootstrap: site.producerBootstrap,
         idempotent: kind !== "plain",
         compression: this.#random.pick(["none", "none", "snappy"] as const),
         requestTimeoutMs: 1_000,

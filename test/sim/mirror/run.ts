@@ -3,7 +3,7 @@
 import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import type { TraceLine } from "../../../base/virtual/trace.ts";
 import { type GroupOffset, listGroupOffsets } from "../../../client/admin/group-offsets.ts";
-import { createTopics, deleteTopics } from "../../../client/admin/topic-calls.ts";
+import { createTopics, deleteRecords, deleteTopics } from "../../../client/admin/topic-calls.ts";
 import type { Partition } from "../../../cluster/replication/partition.ts";
 import { compareTopic, differenceText } from "../../../operations/mirror/compare.ts";
 import type { MirrorEnds } from "../../../operations/mirror/ends.ts";
@@ -19,7 +19,7 @@ import { dataPath } from "../sim-node.ts";
 import { LogChecks } from "./checks.ts";
 import { type Focus, focusOf } from "./focus.ts";
 import { committedView } from "./history.ts";
-import { compactedTopic, firstTopics, groups, keptTopic, Load } from "./load.ts";
+import { compactedTopic, firstTopics, groups, keptTopic, Load, trimmedTopic } from "./load.ts";
 import type { Direction, Site } from "./site.ts";
 import { Stage } from "./stage.ts";
 
@@ -120,8 +120,26 @@ export class MirrorRun {
       this.cluster.hasFaults = true;
       this.cluster.startMirrors(this.#way);
     }
+    if (this.#focus === "overtakes") await this.#overtake();
     if (this.#random.chance(0.5)) await this.#verify();
     if (this.#random.chance(0.5)) await this.#checkCopiedOffsets();
+  }
+
+  /** Leaves a gap that is too short for the markers of the copy's open transactions. */
+  async #overtake(): Promise<void> {
+    const { cluster } = this;
+    const endAt = (end: keyof Direction): number =>
+      this.#way[end].replicas(trimmedTopic)[0]?.[0]?.highWatermark ?? 0;
+    this.#load.produce(this.#way.source, busyMs, trimmedTopic);
+    await cluster.runFor(1_500);
+    cluster.stopMirrors();
+    if (this.#random.chance(0.5)) this.#load.stop();
+    await cluster.runFor(this.#random.between(100, 800));
+    const before = Math.min(endAt("source"), endAt("target") + 1 + this.#random.below(2));
+    await this.#command("delete records", ({ source }) =>
+      deleteRecords(source, [{ topic: trimmedTopic, partition: 0, before }]),
+    );
+    cluster.startMirrors(this.#way);
   }
 
   /** Ends the faults and the load, and waits for the end of the transactions at `writable`. */

@@ -5,6 +5,7 @@ import { emptyImage, findMirror, findTopic, type MetadataImage } from "../../../
 import type { Partition } from "../../../cluster/replication/partition.ts";
 import type { TopicMirror } from "../../../proto/mirror.ts";
 import { resolveConfig } from "../../../services/config/node-config.ts";
+import { olderListener, olderPort } from "../older-broker.ts";
 import { dataPath, kafkaPort, SimNode, type SimNodeOptions } from "../sim-node.ts";
 import { focusOf } from "./focus.ts";
 
@@ -17,6 +18,8 @@ export class Site {
   readonly name: string;
   readonly nodes: readonly SimNode[];
   readonly bootstrap: string;
+  /** In half of the runs, this offers only Kafka 3's transactions, which all have the same epoch. */
+  readonly producerBootstrap: string;
   /** While true, crashed nodes are not restarted. */
   isOff = false;
 
@@ -47,7 +50,8 @@ export class Site {
       const host = `${name}${id}`;
       const own = {
         "node.id": id,
-        listeners: `PLAINTEXT://${host}:${kafkaPort}`,
+        listeners: `PLAINTEXT://${host}:${kafkaPort},${olderListener}://${host}:${olderPort}`,
+        "listener.security.protocol.map": `PLAINTEXT:PLAINTEXT,${olderListener}:PLAINTEXT`,
         "ottla.peer.listener": `${host}:1`,
       };
       const overrides = Object.entries({ ...shared, ...own }).map((pair) => pair.join("="));
@@ -55,7 +59,9 @@ export class Site {
       const directoryId = uuidFromBytes(random.bytes(16));
       return new SimNode({ world, name: host, config, directoryId, tap: () => {}, onNodeFailure });
     });
-    this.bootstrap = this.nodes.map((node) => `${node.name}:${kafkaPort}`).join(",");
+    const addresses = (port: number): string => this.nodes.map((node) => `${node.name}:${port}`).join(",");
+    this.bootstrap = addresses(kafkaPort);
+    this.producerBootstrap = addresses(random.chance(0.5) ? olderPort : kafkaPort);
   }
 
   switchOn(): void {
