@@ -105,7 +105,8 @@ export async function withEnds<T>(flags: SourceFlags, work: (ends: MirrorEnds) =
     // The usual remedies name the flags of the target.
     const [reason] = messageOf(error).split(/\.? (?:What to do:|\w+ --command-config)/);
     throw new Error(
-      `the source: ${reason}. What to do: check --from, and the TLS and login in --from-config.`,
+      `the source: ${reason}. What to do: check --from, and the TLS and login in --from-config. ` +
+        "If it is only down for now, add --wait SECONDS.",
     );
   });
   const source = connectEnd(env, connection);
