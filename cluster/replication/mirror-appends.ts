@@ -100,7 +100,7 @@ export class MirrorAppends {
     if (ended.length > offset - this.#leader.log.end)
       throw new BrokerError(
         "INVALID_TXN_STATE",
-        "the source has deleted the ends of open transactions; if this lasts, run `ottla mirror recover TOPIC`",
+        "the source has deleted the ends of open transactions; if this lasts, use `ottla mirror recover`",
       );
     this.abortOpen(ended);
     this.#bridgeTo(offset);

@@ -203,7 +203,7 @@ export class Lane {
     return response.throttleTimeMs > 0 && response.responses.length === 0 ? null : results;
   }
 
-  /** The earlier writes must be done, so that the target knows which transactions are open before this one. */
+  /** The earlier writes must be done, so that the target knows which transactions are open. */
   async #checkOpen(item: WriteItem): Promise<void> {
     const { copy, write } = item;
     const at = { topic: copy.topic.name, partition: copy.partition };
