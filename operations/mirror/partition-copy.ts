@@ -130,6 +130,8 @@ export class PartitionCopy {
       );
       return;
     }
+    // Another process has copied these batches, and may not live to verify them.
+    if (end > Math.max(0, this.target.end)) this.compactions++;
     this.source = source;
     this.#noteTarget(log);
     this.#position = end;

@@ -73,6 +73,7 @@ const bugs: Readonly<Record<string, string>> = {
   "mirror-overtakes-35": "a topic failed when a skip had fewer offsets than the copy had open transactions",
   "mirror-purges-28": "with Kafka 3's transactions, a later marker committed aborted records in a copy",
   "mirror-purges-10": "a copy failed again after every recovery, over a transaction without records",
+  "mirror-purges-b-13": "a second process reported a copy as caught up while the first one still doubted it",
   "mirror-purges-5": "recover did not save a transaction that a failover had aborted and compaction removed",
 };
 
