@@ -62,6 +62,7 @@ const bugs: Readonly<Record<string, string>> = {
   "operator-d27a-91": "a check expected a replica back that had been copied below a mount point",
   "recovery-b-58": "a wiped node that had copied the old metadata was refused as a former voter",
   "outages-d27a-25": "a broker that could not connect to the transaction coordinators kept its leaderships",
+  "streams-s1-1": "a check read the wrong directory's journal after a power cut had removed a new folder",
   "mirror-restores-4": "a running mirror ignored the older leader epochs of a restored source",
   "mirror-1798804198-18": "a group's offset was copied into the topic that recover had just emptied",
   "mirror-1798804198-48": "a comparison waited forever in a gap before an open transaction",

@@ -55,15 +55,15 @@ export class ClusterView {
 
   /**
    * The folder of a replica's log. Both log directories can have one, if one directory was missing for a
-   * while, or failed and the replica was recreated in the other. In that case, this is the folder that the
-   * process has open, or else the one in the metadata.
+   * while, or failed and the replica was recreated in the other. After a power cut, a new one may be only in
+   * a journal. In those cases, this is the folder that the process has open, or else the one in the metadata.
    */
   folderOf(node: SimNode, folder: string): string {
     const first = `${dataPath}/${folder}`;
     const second = `${secondPath}/${folder}`;
     const { names } = node.machine.disk;
-    if (names.find(second) === null) return first;
-    if (names.find(first) === null) return second;
+    const present = [first, second].filter((path) => names.find(path) !== null);
+    if (present.length === 1) return present[0]!;
     return this.#directoryOf(node, folder) === directoryIdAt(node, secondPath) ? second : first;
   }
 
