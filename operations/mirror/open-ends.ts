@@ -1,6 +1,6 @@
-// shell: finds out at the source how the open transactions of a copy go on, when retention or compaction may
-// have removed their markers. Without its marker, a transaction would stay open forever, or share the outcome
-// of its producer's next one.
+// shell: checks a copy's open transactions against the source when retention or compaction may have removed
+// their markers. Without its marker, a transaction would stay open forever, or share the outcome of its
+// producer's next one.
 import type { AdminCalls } from "../../client/admin/admin-calls.ts";
 import { describeProducers } from "../../client/admin/open-transactions.ts";
 import type { TopicPartition } from "../../client/topic-partition.ts";

@@ -64,7 +64,7 @@ export class PartitionCopy {
   caughtUpMs = Number.NEGATIVE_INFINITY;
   /** Offsets that the source deleted before they were copied. */
   missed = 0;
-  /** Counts the batches that the source had compacted, or compacted up to, before they were copied. */
+  /** Rises whenever the copy gains offsets that the source may already have compacted. */
   compactions = 0;
   /** True after a skip was refused, because it had no room for aborting all open transactions. */
   lacksRoom = false;
