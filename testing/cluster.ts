@@ -17,7 +17,7 @@ import {
   ShareConsumer,
   type ShareConsumerOptions,
 } from "../client/index.ts";
-import { roleAcls } from "../operations/access/roles.ts";
+import { roleAcls } from "../proto/security/roles.ts";
 import {
   type ClusterOptions as BrokerOptions,
   ClusterError,

@@ -4,7 +4,6 @@ import { createInterface } from "node:readline";
 import { checkReadable } from "../../base/formats/read-input.ts";
 import { changeAcls } from "../../operations/access/access-calls.ts";
 import { aclsWithout } from "../../operations/access/acl-file.ts";
-import { aclLines, parsePrincipal } from "../../operations/access/acl-text.ts";
 import {
   accessInLine,
   type LoggedAccess,
@@ -12,6 +11,7 @@ import {
   proposeAcls,
   usableAcls,
 } from "../../operations/access/learn.ts";
+import { aclLines, parsePrincipal } from "../../proto/security/acl-text.ts";
 import { type ExecuteOptions, isExecuted, notExecuted, withAdmin } from "../options/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";

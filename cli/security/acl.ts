@@ -11,15 +11,15 @@ import {
   removalWarnings,
 } from "../../operations/access/acl-checks.ts";
 import { type AclFile, aclsWithout } from "../../operations/access/acl-file.ts";
+import { decisionLines, explainAccess } from "../../operations/access/why.ts";
+import type { Acl, AclFilter } from "../../proto/security/acl.ts";
 import {
   aclIdentity,
   aclLines,
   parseHost,
   parsePrincipal,
   parseResource,
-} from "../../operations/access/acl-text.ts";
-import { decisionLines, explainAccess } from "../../operations/access/why.ts";
-import type { Acl, AclFilter } from "../../proto/security/acl.ts";
+} from "../../proto/security/acl-text.ts";
 import { canonicalAddress } from "../../proto/security/host-address.ts";
 import { connectionArguments } from "../options/connection.ts";
 import {

@@ -13,9 +13,9 @@ import {
   checkUserName,
 } from "../../operations/access/acl-checks.ts";
 import { aclsWithout } from "../../operations/access/acl-file.ts";
-import { aclLines } from "../../operations/access/acl-text.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { Acl } from "../../proto/security/acl.ts";
+import { aclLines } from "../../proto/security/acl-text.ts";
 import { type ScramMechanism, scramMechanismCodes } from "../../proto/security/scram-credential.ts";
 import { connectionArguments, connectionOf } from "../options/connection.ts";
 import {

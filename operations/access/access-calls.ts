@@ -3,13 +3,13 @@
 import type { AdminClient } from "../../client/admin/admin.ts";
 import { hasBrokerCode } from "../../client/errors.ts";
 import type { Acl, AclFilter } from "../../proto/security/acl.ts";
+import { aclLine, sortedAcls } from "../../proto/security/acl-text.ts";
 import { Authorizer } from "../../proto/security/authorizer.ts";
+import { roleWarnings } from "../../proto/security/roles.ts";
 import type { ScramMechanism } from "../../proto/security/scram-credential.ts";
 import { typicalAccess } from "./acl-checks.ts";
 import type { AclFile, AclPlan } from "./acl-file.ts";
-import { aclLine, sortedAcls } from "./acl-text.ts";
 import { type AuthorizerSettings, authorizerSettings, brokerSettingsOf } from "./broker-settings.ts";
-import { roleWarnings } from "./roles.ts";
 
 /** Null if the cluster has no authorizer. */
 export async function aclsIfAny(admin: AdminClient, filter: AclFilter = {}): Promise<Acl[] | null> {

@@ -2,8 +2,6 @@
 // overrides or still grants, and changes after which nobody can change ACLs.
 import { FormatError } from "../../base/formats/format-error.ts";
 import { type Access, type Acl, clusterResourceName } from "../../proto/security/acl.ts";
-import { Authorizer } from "../../proto/security/authorizer.ts";
-import { type AclFile, type AclPlan, aclsWithout } from "./acl-file.ts";
 import {
   aclLine,
   parseHost,
@@ -13,10 +11,12 @@ import {
   parseResource,
   resourceText,
   sortedAcls,
-} from "./acl-text.ts";
+} from "../../proto/security/acl-text.ts";
+import { Authorizer } from "../../proto/security/authorizer.ts";
+import { parseRole, roleAcls } from "../../proto/security/roles.ts";
+import { type AclFile, type AclPlan, aclsWithout } from "./acl-file.ts";
 import type { AuthorizerSettings } from "./broker-settings.ts";
 import { whyNeverMatches } from "./never-matches.ts";
-import { parseRole, roleAcls } from "./roles.ts";
 import type { AccessQuery } from "./why.ts";
 
 export function aclsOfRoles(principal: string, texts: readonly string[]): AclFile {

@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { type Acl, aclOperationCodes, resourceTypeCodes } from "../../proto/security/acl.ts";
+import { aclLines, sortedAcls } from "../../proto/security/acl-text.ts";
 import { parseAclFile, planAcls } from "./acl-file.ts";
-import { aclLines, sortedAcls } from "./acl-text.ts";
 
 const linesOf = (text: string): string[] => aclLines(parseAclFile(text).acls);
 const keysOf = <Table extends object>(table: Table) =>

@@ -12,8 +12,8 @@ import {
   parseResource,
   sortedAcls,
   unknownWord,
-} from "./acl-text.ts";
-import { parseRole, type Role, roleAcls } from "./roles.ts";
+} from "../../proto/security/acl-text.ts";
+import { parseRole, type Role, roleAcls } from "../../proto/security/roles.ts";
 
 export interface AclFile {
   /** Including those of the roles. */

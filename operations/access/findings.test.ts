@@ -1,8 +1,8 @@
 // test: what `ottla security check` reports about settings, certificates and ACLs.
 import { expect, it } from "vitest";
+import { allow, parseResource } from "../../proto/security/acl-text.ts";
 import { type PeerIdentity, type TlsStatus, tlsStatusName } from "../../proto/security/tls-status.ts";
 import { parseAclFile } from "./acl-file.ts";
-import { allow, parseResource } from "./acl-text.ts";
 import { type SecurityReport, securityFindings } from "./findings.ts";
 
 const secured = {

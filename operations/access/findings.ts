@@ -1,8 +1,9 @@
 // core: decides what `ottla security check` reports. A problem exposes data, or breaks clients now or soon. A
 // note is a state that the operator may have chosen.
 import { type Acl, anonymousPrincipal } from "../../proto/security/acl.ts";
+import { aclLine, aclLines } from "../../proto/security/acl-text.ts";
+import { sharedByWorkers } from "../../proto/security/overlaps.ts";
 import type { PeerIdentity } from "../../proto/security/tls-status.ts";
-import { aclLine, aclLines } from "./acl-text.ts";
 import {
   authorizerSettings,
   type BrokerSettings,
@@ -12,7 +13,6 @@ import {
   tlsStatusOf,
 } from "./broker-settings.ts";
 import { whyNeverMatches } from "./never-matches.ts";
-import { sharedByWorkers } from "./overlaps.ts";
 
 export interface SeenCertificate {
   readonly brokerId: number;

@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Access } from "../../proto/security/acl.ts";
+import { aclLines, parseOperation, parseResource } from "../../proto/security/acl-text.ts";
 import { Authorizer } from "../../proto/security/authorizer.ts";
-import { aclLines, parseOperation, parseResource } from "./acl-text.ts";
 import { accessInLine, proposeAcls, usableAcls } from "./learn.ts";
 
 function access(text: string, principal = "User:bob"): Access {

@@ -1,7 +1,6 @@
 // core: proposes ACLs from the brokers' audit logs. In audit mode a broker records each access that it would
 // deny, so these events are exactly what an application lacks.
 import { type Access, type Acl, aclOperationCodes, resourceTypeCodes } from "../../proto/security/acl.ts";
-import { Authorizer, allowCovers } from "../../proto/security/authorizer.ts";
 import {
   aclLines,
   allow,
@@ -10,9 +9,10 @@ import {
   resourceText,
   sortedAcls,
   wordOf,
-} from "./acl-text.ts";
+} from "../../proto/security/acl-text.ts";
+import { Authorizer, allowCovers } from "../../proto/security/authorizer.ts";
+import { type AclContext, othersWithin, someOf } from "../../proto/security/roles.ts";
 import { whyNeverMatches } from "./never-matches.ts";
-import { type AclContext, othersWithin, someOf } from "./roles.ts";
 
 interface NeededAccess extends Access {
   /** For a schema that several subjects have: the same right on one of these topics would do too. */

@@ -1,8 +1,8 @@
 // core: finds ACLs that a cluster accepts but that no request can ever match. Such a DENY protects nothing.
 import { type Acl, clusterResourceName } from "../../proto/security/acl.ts";
+import { coversName, wordOf } from "../../proto/security/acl-text.ts";
 import { allowCovers, operationsByResourceType } from "../../proto/security/authorizer.ts";
 import { canonicalAddress } from "../../proto/security/host-address.ts";
-import { coversName, wordOf } from "./acl-text.ts";
 
 /** Null if some request can match the ACL. `maybeSubject`: the name may be that of a registry subject. */
 export function whyNeverMatches(acl: Acl, { maybeSubject = false } = {}): string | null {

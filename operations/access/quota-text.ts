@@ -1,9 +1,9 @@
 // core: whom a quota applies to, as people type it: `user:alice client:reports`, `default-user`,
 // `ip:10.0.0.7`.
 import { FormatError } from "../../base/formats/format-error.ts";
+import { unknownWord } from "../../proto/security/acl-text.ts";
 import { canonicalAddress } from "../../proto/security/host-address.ts";
 import { type QuotaEntity, type QuotaKey, quotaKeys } from "../../proto/security/quota.ts";
-import { unknownWord } from "./acl-text.ts";
 
 const fields = { user: "user", client: "clientId", ip: "ip" } as const;
 const entityWord = /^(?:default-(user|client|ip)|(user|client|ip):(.*))$/is;

@@ -1,8 +1,8 @@
 // core: explains why an access is allowed or denied, and which change would allow it.
 import type { Access, Acl } from "../../proto/security/acl.ts";
+import { aclLine, resourceText, wordOf } from "../../proto/security/acl-text.ts";
 import { Authorizer, type Explanation, type NearMiss } from "../../proto/security/authorizer.ts";
 import { canonicalAddress } from "../../proto/security/host-address.ts";
-import { aclLine, resourceText, wordOf } from "./acl-text.ts";
 import type { AuthorizerSettings } from "./broker-settings.ts";
 
 /** Without a host, the query is about an address that no ACL names. */

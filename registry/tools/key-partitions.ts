@@ -1,10 +1,30 @@
 // shell: the partitions in which the default partitioner puts the keys that a search names.
 import { alternativesOf, type Condition, isExactKey } from "../../base/formats/conditions.ts";
 import { type DecoderName, storedForms } from "../../base/formats/decoders.ts";
-import type { TopicLog } from "../../operations/records/topic-log.ts";
+import type { ReadRecord } from "../../proto/batch/read.ts";
 import { schemaKeyOf } from "../../proto/schemas/framing.ts";
 import { meansBytes } from "./filter.ts";
 import { operandOf, shownBytesOf, spellingsOf } from "./text-tests.ts";
+
+/** What this file needs from the reader of a topic. */
+interface TopicLog {
+  readonly partitionCount: number;
+  partitionOf(key: Uint8Array): number;
+  offsets(
+    partitions: number[],
+    at: "start" | "readable",
+    waitMs: number,
+  ): Promise<ReadonlyMap<number, unknown>>;
+  fetch(
+    requests: { partition: number; offset: number; bytes: number }[],
+  ): Promise<ReadonlyMap<number, Fetched>>;
+}
+
+interface Fetched {
+  readonly kind: string;
+  /** Missing if the partition could not be read. */
+  readonly batches?: { take(from: number, to: null): { records: readonly ReadRecord[] } | null };
+}
 
 const sampledPartitionsMax = 8;
 const lookUpMs = 500;
@@ -54,7 +74,7 @@ async function hasPlainKeys(log: TopicLog): Promise<boolean> {
       bytes: 64 * 1024,
     }));
     for (const response of (await log.fetch(requests)).values()) {
-      for (let count = 0; count < 2 && response.kind === "batches"; count++) {
+      for (let count = 0; count < 2 && response.batches !== undefined; count++) {
         for (const { key, headers } of response.batches.take(0, null)?.records ?? []) {
           if (schemaKeyOf(key, "key", headers)) return false;
           hasKeys ||= key !== null;

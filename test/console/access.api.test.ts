@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Acl, Admin } from "../../client/index.ts";
 import type { AccessChange } from "../../console/server/access/routes.ts";
-import { aclLines, allow, clusterPattern, patternOf } from "../../operations/access/acl-text.ts";
+import { aclLines, allow, clusterPattern, patternOf } from "../../proto/security/acl-text.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 

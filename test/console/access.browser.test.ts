@@ -1,7 +1,7 @@
 // test: the Access and Transactions pages in Chromium: their actions, and their empty and failing states.
 import { expect, it } from "vitest";
 import { builtPages } from "../../console/built-pages.ts";
-import { allow, patternOf } from "../../operations/access/acl-text.ts";
+import { allow, patternOf } from "../../proto/security/acl-text.ts";
 import { Cluster } from "../../testing/index.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { testConsole, testToken } from "./api-client.ts";

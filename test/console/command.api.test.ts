@@ -9,7 +9,7 @@ import { httpAccessOf } from "../../cli/options/http-access.ts";
 import { readCommandConfig } from "../../cli/options/security-flags.ts";
 import { Admin } from "../../client/index.ts";
 import { tokenHeader } from "../../console/server/guard.ts";
-import { roleAcls } from "../../operations/access/roles.ts";
+import { roleAcls } from "../../proto/security/roles.ts";
 import { ottla, runCommand } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { PemFiles } from "../security/pem-files.ts";

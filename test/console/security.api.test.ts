@@ -8,7 +8,7 @@ import { openAccess } from "../../base/real/http-client.ts";
 import { freeFirstPort } from "../../cli/launch/ports.ts";
 import * as client from "../../client/index.ts";
 import { securityHeaders, tokenHeader } from "../../console/server/guard.ts";
-import { allow, parseResource } from "../../operations/access/acl-text.ts";
+import { allow, parseResource } from "../../proto/security/acl-text.ts";
 import * as streams from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { createAuthority, issueCertificate } from "../../base/real/tls/authority.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
 import { Admin, type ClientEvent, Consumer, Producer, type SaslOptions } from "../../client/index.ts";
-import { allow, parseResource } from "../../operations/access/acl-text.ts";
+import { allow, parseResource } from "../../proto/security/acl-text.ts";
 import { installed } from "../conformance/clients/installed.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { runMain } from "../support/commands/run-main.ts";

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { createAuthority } from "../../base/real/tls/authority.ts";
 import type { ConnectionConfig } from "../../client/core.ts";
 import { Admin, Consumer, Producer, pipeline, string, topic } from "../../client/index.ts";
-import { allow, parseResource } from "../../operations/access/acl-text.ts";
+import { allow, parseResource } from "../../proto/security/acl-text.ts";
 import { Streams } from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { suiteFolder } from "../support/folders.ts";

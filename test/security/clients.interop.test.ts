@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { formatProperties } from "../../base/formats/properties.ts";
 import { Admin } from "../../client/index.ts";
-import { roleAcls } from "../../operations/access/roles.ts";
+import { roleAcls } from "../../proto/security/roles.ts";
 import type { ClientSecurity, ForeignClient, ProcessClient } from "../conformance/clients/foreign-client.ts";
 import { javaClient } from "../conformance/clients/java-client.ts";
 import { skipWhen } from "../parts/missing.ts";

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { json, skip, string, topic } from "../../client/index.ts";
-import { allow, parseResource } from "../../operations/access/acl-text.ts";
+import { allow, parseResource } from "../../proto/security/acl-text.ts";
 import { Streams } from "../../streams/index.ts";
 import { planApplicationReset } from "../../streams/inspect/reset.ts";
 import { Cluster } from "../../testing/index.ts";

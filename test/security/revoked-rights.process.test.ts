@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { deadLetter, json, skip, string, topic } from "../../client/index.ts";
 import { sink, source } from "../../connect/index.ts";
-import { allow, parseResource } from "../../operations/access/acl-text.ts";
+import { allow, parseResource } from "../../proto/security/acl-text.ts";
 import { Streams } from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { recordsOf, TestWorker, valuesOf } from "../connect/test-worker.ts";

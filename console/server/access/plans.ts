@@ -21,8 +21,8 @@ import {
   removalWarnings,
 } from "../../../operations/access/acl-checks.ts";
 import { type AclPlan, aclsWithout } from "../../../operations/access/acl-file.ts";
-import { aclIdentity, aclLines, parseHost, parsePrincipal } from "../../../operations/access/acl-text.ts";
 import { describeOwnLogin, type OwnLogin } from "../../../operations/access/own-login.ts";
+import { aclIdentity, aclLines, parseHost, parsePrincipal } from "../../../proto/security/acl-text.ts";
 import type { Grant } from "../../commands/access.ts";
 import { adminTimeouts, type ConsoleContext } from "../context.ts";
 import { refuse } from "../input.ts";

@@ -9,9 +9,7 @@ import {
   readAuthorizerSettings,
 } from "../../../operations/access/access-calls.ts";
 import { checkUserName, parseAccessQuery } from "../../../operations/access/acl-checks.ts";
-import { resourceText, wordOf } from "../../../operations/access/acl-text.ts";
 import { parseQuotaKey, takeEntity } from "../../../operations/access/quota-text.ts";
-import { roleHelp } from "../../../operations/access/roles.ts";
 import { decisionLines, explainAccess } from "../../../operations/access/why.ts";
 import {
   aclOperationCodes,
@@ -19,7 +17,9 @@ import {
   permissionCodes,
   resourceTypeCodes,
 } from "../../../proto/security/acl.ts";
+import { resourceText, wordOf } from "../../../proto/security/acl-text.ts";
 import { quotaKeys } from "../../../proto/security/quota.ts";
+import { roleHelp } from "../../../proto/security/roles.ts";
 import { entityWords } from "../../commands/access.ts";
 import type { ConsoleContext } from "../context.ts";
 import {

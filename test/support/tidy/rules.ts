@@ -35,7 +35,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "registry/core": ["registry/formats", "proto", "base"],
   "registry/decisions": ["registry/core", "proto", "base"],
   "registry/http": ["registry/core", "proto", "base"],
-  registry: ["registry", "client", "operations", "proto", "base"],
+  registry: ["registry", "client", "proto", "base"],
   services: ["services", "cluster", "registry/core", "registry/decisions", "registry/http", "proto", "base"],
   client: ["proto", "base"],
   kafkajs: ["client", "proto", "base"],
@@ -44,7 +44,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   operations: ["client", "proto", "base"],
   streams: ["client", "registry", "proto", "base"],
   connect: ["client", "registry", "proto", "base"],
-  testing: ["services", "client", "operations", "base"],
+  testing: ["services", "client", "proto/security", "base"],
   testcontainers: [],
   console: ["operations", "client", "streams", "connect", "registry", "proto", "base"],
   // From the server they may import only types; test/console/build.test.ts checks that.

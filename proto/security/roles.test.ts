@@ -1,7 +1,7 @@
 // test: what roles expand to. test/security/roles.process.test.ts runs applications with these ACLs.
 import { expect, it } from "vitest";
+import { whyNeverMatches } from "../../operations/access/never-matches.ts";
 import { aclLines } from "./acl-text.ts";
-import { whyNeverMatches } from "./never-matches.ts";
 import { parseRole, roleAcls, roleWarnings } from "./roles.ts";
 
 it.each([

@@ -1,7 +1,7 @@
 // core: roles, such as `consumer:orders,group=billing`. A role is shorthand for ordinary ACLs. The cluster
 // stores only those, so roles work on Apache Kafka too.
 import { FormatError } from "../../base/formats/format-error.ts";
-import type { Acl, AclOperation, ResourceType } from "../../proto/security/acl.ts";
+import type { Acl, AclOperation, ResourceType } from "./acl.ts";
 import {
   aclLine,
   aclLines,

@@ -9,8 +9,8 @@ import {
   clusterResourceName,
   type ResourceType,
   resourceTypeCodes,
-} from "../../proto/security/acl.ts";
-import { canonicalAddress } from "../../proto/security/host-address.ts";
+} from "./acl.ts";
+import { canonicalAddress } from "./host-address.ts";
 
 export type ResourcePattern = Pick<Acl, "resourceType" | "resourceName" | "patternType">;
 

@@ -1,5 +1,5 @@
 // core: finds principals whose ACLs reach the groups, transactional ids or internal topics of another.
-import type { Acl } from "../../proto/security/acl.ts";
+import type { Acl } from "./acl.ts";
 import { aclIdentity, coversName, resourceText } from "./acl-text.ts";
 
 /** Leaves out ACLs that only describe, and those for every name, which administrators have. */
