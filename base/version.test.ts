@@ -9,7 +9,7 @@ const examples = globSync(["examples/*/package.json", "examples/*/*/package.json
 
 it.each([
   ["package.json", `"version": "${version}"`],
-  ["packages/ottla-client/package.json", `"version": "${version}"`],
+  ["client/package/package.json", `"version": "${version}"`],
   ["deploy/Dockerfile", `ARG VERSION=${version}\n`],
   ["deploy/helm/ottla/Chart.yaml", `\nversion: ${version}\nappVersion: ${version}\n`],
   ...examples.map((file) => [file, `"ottla": "^${version}"`]),
@@ -19,6 +19,6 @@ it.each([
 
 it("ottla-client depends on the same versions as ottla", () => {
   const read = (folder: string) => JSON.parse(readFileSync(join(root, folder, "package.json"), "utf8"));
-  const { dependencies, optionalDependencies } = read("packages/ottla-client");
+  const { dependencies, optionalDependencies } = read("client/package");
   expect(read(".").dependencies).toMatchObject({ ...dependencies, ...optionalDependencies });
 });

@@ -1,4 +1,4 @@
-// Builds the package `ottla-client` in packages/ottla-client/, from the sources of `ottla`,
+// Builds the package `ottla-client` in client/package/, from the sources of `ottla`,
 // `ottla/schemas`, `ottla/kafkajs` and `ottla/otel`. `npm run pack:client` runs it.
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -14,11 +14,11 @@ const versionCheck = `{
     throw new Error("ottla-client needs Node 22.15, 24 or newer, and this is Node " + process.versions.node);
 }`;
 
-const folder = join(root, "packages/ottla-client");
+const folder = join(root, "client/package");
 const dist = join(folder, "dist");
 /** The entries whose declarations are generated from the sources. */
-const declared = { index: "client/index.ts", schemas: "registry/index.ts", otel: "otel/index.ts" };
-const entries = { ...declared, "kafkajs/index": "kafkajs/index.ts" };
+const declared = { index: "client/index.ts", schemas: "registry/index.ts", otel: "client/otel/index.ts" };
+const entries = { ...declared, "kafkajs/index": "client/kafkajs/index.ts" };
 /** As dependencies, this and @bufbuild/protobuf would install 3 MB. */
 const contained = ["re2js"];
 

@@ -31,9 +31,9 @@ const library = {
   "cjs/schemas": "registry/index.ts",
   "cjs/connect": "connect/index.ts",
   "cjs/testing": "testing/index.ts",
-  "cjs/testcontainers": "testcontainers/index.ts",
-  "cjs/kafkajs": "kafkajs/index.ts",
-  "cjs/otel": "otel/index.ts",
+  "cjs/testcontainers": "testing/testcontainers/index.ts",
+  "cjs/kafkajs": "client/kafkajs/index.ts",
+  "cjs/otel": "client/otel/index.ts",
 };
 /** `ottla/kafkajs` has the declarations of kafkajs. */
 const declared = Object.fromEntries(
@@ -52,6 +52,11 @@ const programs = find(
   "{bench,cli,registry}/**/{ottla-passes,pattern-thread,probe,streams-instance,stuck-disk}.ts",
 );
 const entries = [...Object.values(library), ...programs];
+
+/** An entry's path in dist/. Some were released without the folder that their sources are in. */
+function outputOf(file: string): string {
+  return file.replace(/^\w+\/(?=\w+\/(index|main)\.ts$)/, "").replace(/\.ts$/, "");
+}
 
 /** Those that need only a part of the client come before it. Each further file splits the others' chunks. */
 const quickToLoad = [
@@ -76,7 +81,7 @@ const [esm, cjs, vendor] = await Promise.all([
   bundle({
     dist,
     format: "esm",
-    entries: Object.fromEntries(entries.map((file) => [file.replace(/\.ts$/, ""), file])),
+    entries: Object.fromEntries(entries.map((file) => [outputOf(file), file])),
     chunks: "chunks",
     quickToLoad,
     versionCheck,

@@ -27,7 +27,9 @@ function folderRule(path: string): string {
 function mayImport(from: SourceFile, to: string): boolean {
   const folder = folderRule(from.path);
   if (to.startsWith(`${folder}/`) && folderRule(to) === folder) return true;
-  return rules.mayImport[folder]?.some((allowed) => to.startsWith(`${allowed}/`)) ?? false;
+  const allowed = rules.mayImport[folder] ?? [];
+  if (rules.addOns.includes(folderRule(to))) return allowed.includes(folderRule(to));
+  return allowed.some((one) => to.startsWith(`${one}/`));
 }
 
 const isTestFile = (file: SourceFile): boolean =>
@@ -129,7 +131,7 @@ describe("the tree", () => {
 
   it("has a connect timeout in every file that opens connections", () => {
     const paths = tree.filter(opensConnections).map(({ path }) => path);
-    expect(paths.sort()).toEqual(Object.keys(connectTimeouts));
+    expect(paths.sort()).toEqual(Object.keys(connectTimeouts).sort());
     expect(paths.filter((path) => !byPath.get(path)!.text.includes(connectTimeouts[path]!))).toEqual([]);
   });
 

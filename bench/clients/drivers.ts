@@ -38,7 +38,7 @@ export async function driverOf(name: ClientName): Promise<Driver> {
   if (name === "ottla") return await native();
   if (name === "@platformatic/kafka") return await platformatic();
   if (name === "kafkajs") return kafkajs((await import("kafkajs")).default);
-  return kafkajs((await import("../../kafkajs/index.ts")) as unknown as KafkaJsApi);
+  return kafkajs((await import("../../client/kafkajs/index.ts")) as unknown as KafkaJsApi);
 }
 
 function inTurn<Item>(items: readonly Item[]): () => Item {

@@ -1,7 +1,7 @@
 // The files of the stand-in: a package named `kafkajs` that re-exports Ottla's replacement. OpenTelemetry
 // patches a package only if it has that name and a version that it knows. They mention no version of Ottla,
 // so a project keeps its tarball when it upgrades.
-import * as replacement from "../../kafkajs/index.ts";
+import * as replacement from "../../client/kafkajs/index.ts";
 
 /** `import` finds the named exports of CommonJS only if the file assigns each one by name. */
 const assignments = (names: readonly string[], from = "api"): string =>

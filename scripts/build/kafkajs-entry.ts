@@ -7,7 +7,7 @@ import { root } from "./bundle.ts";
 /** The packages ship this file unchanged, so they need its license. */
 export const kafkajsDeclarations: string = join(root, "node_modules/kafkajs/types/index.d.ts");
 
-/** `built` has the paths in `dist` of the bundles of kafkajs/index.ts. */
+/** `built` has the paths in `dist` of the bundles of client/kafkajs/index.ts. */
 export function writeKafkajsEntry(dist: string, built: { esm: string; cjs: string }): void {
   const files = {
     "kafkajs.js": `import * as api from "./${built.esm}";

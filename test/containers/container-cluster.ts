@@ -3,7 +3,7 @@
 import { getContainerRuntimeClient } from "testcontainers";
 import { expect, vi } from "vitest";
 import { Admin } from "../../client/index.ts";
-import { OttlaContainer, type StartedOttlaContainer } from "../../testcontainers/index.ts";
+import { OttlaContainer, type StartedOttlaContainer } from "../../testing/testcontainers/index.ts";
 
 const timeoutMs = 60_000;
 

@@ -6,8 +6,8 @@ import { GenericContainer, getContainerRuntimeClient, Network, Wait } from "test
 import { describe, expect, it } from "vitest";
 import { freePort } from "../../base/real/free-ports.ts";
 import { Admin, Consumer, Producer } from "../../client/index.ts";
-import { OttlaContainer } from "../../testcontainers/index.ts";
-import { isPortTaken, NodeContainer, randomClusterId } from "../../testcontainers/node-container.ts";
+import { OttlaContainer } from "../../testing/testcontainers/index.ts";
+import { isPortTaken, NodeContainer, randomClusterId } from "../../testing/testcontainers/node-container.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { findDocker } from "./docker.ts";
 

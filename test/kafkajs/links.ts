@@ -2,10 +2,10 @@
 import { createRequire } from "node:module";
 import original, { type Admin, type KafkaConfig, type LogEntry } from "kafkajs";
 import { onTestFinished } from "vitest";
-import { clientEvents, Instrumentation } from "../../kafkajs/instrumentation.ts";
-import { Kafka } from "../../kafkajs/kafka.ts";
-import { ClusterLink, type KafkaContext, type LinkOptions } from "../../kafkajs/link/cluster-link.ts";
-import { createLogger } from "../../kafkajs/logger.ts";
+import { clientEvents, Instrumentation } from "../../client/kafkajs/instrumentation.ts";
+import { Kafka } from "../../client/kafkajs/kafka.ts";
+import { ClusterLink, type KafkaContext, type LinkOptions } from "../../client/kafkajs/link/cluster-link.ts";
+import { createLogger } from "../../client/kafkajs/logger.ts";
 
 export const quickRetry = { retries: 2, initialRetryTime: 2, factor: 0 };
 

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import type { Cluster } from "kafkajs";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { Consumer, Producer } from "../../client/index.ts";
-import { Kafka, PartitionAssigners } from "../../kafkajs/index.ts";
+import { Kafka, PartitionAssigners } from "../../client/kafkajs/index.ts";
 import { describeOnClusters } from "../conformance/cluster-kinds.ts";
 
 describeOnClusters("a topic that is created automatically", {}, ({ start }) => {

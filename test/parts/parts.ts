@@ -139,7 +139,7 @@ export const parts: readonly Part[] = [
     files: [
       "test/process/{consumer-groups,consume-group,group-members,group-resume}.test.ts",
       "test/process/{mixed-group,close-on-signal,recreated-topic}.test.ts",
-      "client/**/*.cluster.test.ts",
+      "client/!(kafkajs|otel)/**/*.cluster.test.ts",
     ],
     needs: ["kcat", "clients"],
     covers: ["cluster/coordinator/", "client/group/", "client/run/"],
@@ -371,16 +371,16 @@ export const parts: readonly Part[] = [
   {
     name: "kafkajs",
     about: "the replacement for kafkajs beside kafkajs itself: generated programs, mixed groups; tracing",
-    files: ["{kafkajs,otel,test/kafkajs}/**/*.cluster.test.ts"],
+    files: ["{client/kafkajs,client/otel,test/kafkajs}/**/*.cluster.test.ts"],
     needs: [],
-    covers: ["kafkajs/", "otel/", "client/"],
+    covers: ["client/"],
   },
   {
     name: "apache-kafka",
     about: "the client, Streams and the replacement for kafkajs against Apache Kafka",
     command: ["node", "test/conformance/apache-kafka-main.ts"],
     needs: ["kafka"],
-    covers: ["client/", "kafkajs/", "proto/kafka/", "test/conformance/", "test/kafkajs/", "cluster/share/"],
+    covers: ["client/", "proto/kafka/", "test/conformance/", "test/kafkajs/", "cluster/share/"],
   },
   {
     name: "moving",
@@ -401,14 +401,22 @@ export const parts: readonly Part[] = [
     about: "the installed packages, the client also on Node 22 and bundled; libraries that load kafkajs",
     files: ["test/package/{pack,client,kafkajs,git-install}.test.ts"],
     needs: ["package"],
-    covers: ["package.json", "scripts/build", "packages/", "bin/", "examples/", "kafkajs/", "cli/kafkajs/"],
+    covers: [
+      "package.json",
+      "scripts/build",
+      "client/package/",
+      "bin/",
+      "examples/",
+      "client/kafkajs/",
+      "cli/kafkajs/",
+    ],
   },
   {
     name: "runtimes",
     about: "the installed client on Bun, Deno and Node 22",
     files: ["test/package/runtimes.test.ts"],
     needs: [],
-    covers: ["scripts/build", "packages/", "base/", "client/", "kafkajs/", "registry/codecs/"],
+    covers: ["scripts/build", "base/", "client/", "registry/codecs/"],
   },
   {
     name: "stored-data",
@@ -445,7 +453,7 @@ export const parts: readonly Part[] = [
     about: "the image, compose files, OttlaContainer and the end of the tutorial, with a Docker daemon",
     files: ["test/containers/*.test.ts"],
     needs: ["containers", "kcat", "databases"],
-    covers: ["docs/tutorial.md", "deploy/", "testcontainers/", "services/config/"],
+    covers: ["docs/tutorial.md", "deploy/", "testing/testcontainers/", "services/config/"],
   },
   {
     name: "kubernetes",

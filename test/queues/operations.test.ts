@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { Admin, Producer } from "../../client/index.ts";
-import { Kafka } from "../../kafkajs/index.ts";
+import { Kafka } from "../../client/kafkajs/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { describeOnClusters } from "../conformance/cluster-kinds.ts";
 import { ottla, runCommand } from "../process/command.ts";

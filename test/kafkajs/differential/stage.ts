@@ -5,7 +5,7 @@ import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import type * as KafkaJS from "kafkajs";
 import kafkajs from "kafkajs";
 import { Admin } from "../../../client/index.ts";
-import * as ours from "../../../kafkajs/index.ts";
+import * as ours from "../../../client/kafkajs/index.ts";
 import type { PartitionerName, RunSpec } from "./program.ts";
 
 export type Library = typeof kafkajs;

@@ -22,7 +22,7 @@ export const connectTimeouts: Readonly<Record<string, string>> = {
   "connect/connectors/storage/s3-client.ts": "connectionTimeout: 10_000, socketTimeout:",
   "connect/connectors/storage/web-hdfs.ts": "timeout: idleTimeoutMs",
   "connect/worker.ts": "socket.setTimeout(refusalMs",
-  "kafkajs/link/sockets.ts": "timeoutsOf(this.#config).socketMs",
+  "client/kafkajs/link/sockets.ts": "timeoutsOf(this.#config).socketMs",
   "operations/canary/wire.ts": "ms`)), timeoutMs)",
   "services/peer/channel.ts": "this.#waitedMs < connectTimeoutMs",
 };

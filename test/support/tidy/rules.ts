@@ -9,10 +9,9 @@ export const unsimulated = [
   "console/",
   "bench/",
   "scripts/",
-  "kafkajs/",
-  "otel/",
+  "client/kafkajs/",
+  "client/otel/",
   "testing/",
-  "testcontainers/",
   "connect/connectors/",
   "connect/contract/",
 ];
@@ -38,14 +37,14 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   registry: ["registry", "client", "proto", "base"],
   services: ["services", "cluster", "registry/core", "registry/decisions", "registry/http", "proto", "base"],
   client: ["proto", "base"],
-  kafkajs: ["client", "proto", "base"],
-  otel: ["client", "proto", "base"],
+  "client/kafkajs": ["client", "proto", "base"],
+  "client/otel": ["client", "proto", "base"],
   // What the command line and the console share.
   operations: ["client", "proto", "base"],
   streams: ["client", "registry", "proto", "base"],
   connect: ["client", "registry", "proto", "base"],
   testing: ["services", "client", "proto/security", "base"],
-  testcontainers: [],
+  "testing/testcontainers": [],
   console: ["operations", "client", "streams", "connect", "registry", "proto", "base"],
   // From the server they may import only types; test/console/build.test.ts checks that.
   "console/pages": ["console", "base"],
@@ -53,7 +52,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "cli",
     "services",
     "client",
-    "kafkajs",
+    "client/kafkajs",
     "operations",
     "streams",
     "connect",
@@ -66,8 +65,8 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   bench: [
     "services",
     "client",
-    "kafkajs",
-    "otel",
+    "client/kafkajs",
+    "client/otel",
     "operations",
     "streams",
     "connect",
@@ -83,20 +82,23 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "cluster",
     "services",
     "client",
-    "kafkajs",
-    "otel",
+    "client/kafkajs",
+    "client/otel",
     "operations",
     "streams",
     "connect",
     "registry",
     "testing",
-    "testcontainers",
+    "testing/testcontainers",
     "console",
     "cli",
     "bench",
     "scripts",
   ],
 };
+
+/** These are built on the folder that holds them. Permission to import that folder does not include them. */
+export const addOns = ["client/kafkajs", "client/otel", "testing/testcontainers"];
 
 /** The only files and folders through which these folders, apart from their tests, import the client. */
 export const clientEntries: Readonly<Record<string, readonly string[]>> = {
@@ -112,9 +114,9 @@ export const bindsRealEnv = [
   "bench/",
   "operations/canary/",
   "console/server/",
-  "kafkajs/link/",
-  "kafkajs/producer/compression-codecs.ts",
-  "otel/",
+  "client/kafkajs/link/",
+  "client/kafkajs/producer/compression-codecs.ts",
+  "client/otel/",
   "client/index.ts",
   "streams/index.ts",
   "testing/cluster-log.ts",
@@ -182,10 +184,10 @@ export const barrels = [
   "streams/index.ts",
   "connect/index.ts",
   "registry/index.ts",
-  "kafkajs/index.ts",
-  "otel/index.ts",
+  "client/kafkajs/index.ts",
+  "client/otel/index.ts",
   "testing/index.ts",
-  "testcontainers/index.ts",
+  "testing/testcontainers/index.ts",
 ];
 
 export interface Exemption {

@@ -29,7 +29,7 @@ export interface SourceFile {
 
 const folders =
   "base,proto,cluster,services,client,streams,connect,registry," +
-  "kafkajs,otel,operations,testing,testcontainers,console,cli,bench,scripts,test";
+  "operations,testing,console,cli,bench,scripts,test";
 
 export function readTree(): SourceFile[] {
   const paths = globSync(`{${folders}}/**/*.{ts,tsx}`, {
@@ -38,7 +38,7 @@ export function readTree(): SourceFile[] {
   });
   return paths
     .map((path) => path.split("\\").join("/"))
-    .filter((path) => !path.includes("/generated/"))
+    .filter((path) => !path.includes("/generated/") && !path.startsWith("client/package/"))
     .sort()
     .map(readSourceFile);
 }
