@@ -45,6 +45,6 @@ process.env.UV_THREADPOOL_SIZE ??= "64";
 module.enableCompileCache();
 
 // OTTLA_BUILT=1 runs the build of a clone, to measure what users get.
-const isClone = existsSync(at("../cli/main.ts")) && !process.env.OTTLA_BUILT;
-const { main } = await import(isClone ? "../cli/main.ts" : "../dist/cli/main.js");
+const isClone = existsSync(at("../tools/cli/main.ts")) && !process.env.OTTLA_BUILT;
+const { main } = await import(isClone ? "../tools/cli/main.ts" : "../dist/cli/main.js");
 await main(process.argv.slice(2));

@@ -9,7 +9,7 @@ process.env.NODE_ENV = "production";
 
 await build({
   configFile: false,
-  root: fileURLToPath(new URL("../console/pages", import.meta.url)),
+  root: fileURLToPath(new URL("../tools/console/pages", import.meta.url)),
   base: "./",
   logLevel: "error",
   publicDir: false,

@@ -47,9 +47,9 @@ const find = (...patterns: string[]): string[] => globSync(patterns, { cwd: root
 
 /** Files that are started by their path: the command line, threads, child processes and preloaded modules. */
 const programs = find(
-  "cli/main.ts",
-  "{bench,cli,connect,registry,services}/**/*-main.ts",
-  "{bench,cli,registry}/**/{ottla-passes,pattern-thread,probe,streams-instance,stuck-disk}.ts",
+  "tools/cli/main.ts",
+  "{tools,connect,registry,services}/**/*-main.ts",
+  "{tools,registry}/**/{ottla-passes,pattern-thread,probe,streams-instance,stuck-disk}.ts",
 );
 const entries = [...Object.values(library), ...programs];
 
@@ -60,23 +60,25 @@ function outputOf(file: string): string {
 
 /** Those that need only a part of the client come before it. Each further file splits the others' chunks. */
 const quickToLoad = [
-  "cli/main.ts",
+  "tools/cli/main.ts",
   "registry/index.ts",
   "services/cleaning/thread-main.ts",
   "services/compression/thread-main.ts",
   "registry/decisions/thread-main.ts",
-  "cli/records/produce.ts",
-  "cli/launch/dev.ts",
-  "cli/node/start.ts",
+  "tools/cli/records/produce.ts",
+  "tools/cli/launch/dev.ts",
+  "tools/cli/node/start.ts",
   ...Object.values(library).filter((file) => file !== "registry/index.ts"),
   "connect/real/thread-main.ts",
   "services/start.ts",
 ];
 
 rmSync(dist, { recursive: true, force: true });
-for (const file of find("proto/**/*.proto", "bench/kafka/*.{sh,xml}", "bench/**/*.java"))
+for (const file of find("proto/**/*.proto", "tools/bench/kafka/*.{sh,xml}", "tools/bench/**/*.java"))
   cpSync(join(root, file), join(dist, file));
-const pages = [join(root, "scripts/build-console.ts"), join(dist, "console/static")];
+// Users copy these scripts from the path at which they were released.
+cpSync(join(dist, "tools/bench/kafka"), join(dist, "bench/kafka"), { recursive: true });
+const pages = [join(root, "scripts/build-console.ts"), join(dist, "tools/console/static")];
 const [esm, cjs, vendor] = await Promise.all([
   bundle({
     dist,

@@ -1,4 +1,4 @@
 // Starts `npm run bench:publish`, which works only in a clone.
-import { publishCommand } from "../cli/bench/publish/command.ts";
+import { publishCommand } from "../tools/cli/bench/publish/command.ts";
 
 await publishCommand.parseAsync();

@@ -47,7 +47,7 @@ case ${1:-} in
   kcat) packages kcat:kcat ;;
   clients) bash test/conformance/python/install.sh >/dev/null ;;
   java | go) bash "test/conformance/$1/install.sh" >/dev/null ;;
-  kafka) bash bench/kafka/fetch.sh >/dev/null ;;
+  kafka) bash tools/bench/kafka/fetch.sh >/dev/null ;;
   databases) packages mariadbd:mariadb-server pg_createcluster:postgresql ;;
   redis) packages redis-server:redis-server ;;
   servers)

@@ -1,6 +1,6 @@
 // test: what roles expand to. test/security/roles.process.test.ts runs applications with these ACLs.
 import { expect, it } from "vitest";
-import { whyNeverMatches } from "../../operations/access/never-matches.ts";
+import { whyNeverMatches } from "../../tools/operations/access/never-matches.ts";
 import { aclLines } from "./acl-text.ts";
 import { parseRole, roleAcls, roleWarnings } from "./roles.ts";
 

@@ -3,8 +3,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants, tmpdir } from "node:os";
-import { kafkaFrom, kafkaLibs } from "../../bench/systems/apache-kafka.ts";
 import { Admin } from "../../client/index.ts";
+import { kafkaFrom, kafkaLibs } from "../../tools/bench/systems/apache-kafka.ts";
 import { withFixtures } from "../parts/fixtures.ts";
 import { clusterKindVariable, filesOf, parts, runFiles } from "../parts/parts.ts";
 

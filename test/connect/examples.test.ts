@@ -3,9 +3,9 @@ import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { readConnectorFiles } from "../../cli/connect/connector-files.ts";
 import { ConnectWorker } from "../../connect/worker.ts";
 import { Cluster } from "../../testing/index.ts";
+import { readConnectorFiles } from "../../tools/cli/connect/connector-files.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { suiteFolder } from "../support/folders.ts";
 import { type DatabaseServer, password, type TestDatabase } from "./servers/database-server.ts";

@@ -1,9 +1,9 @@
 // test: the API of the Access page, on a secured cluster and on an open one.
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Acl, Admin } from "../../client/index.ts";
-import type { AccessChange } from "../../console/server/access/routes.ts";
 import { aclLines, allow, clusterPattern, patternOf } from "../../proto/security/acl-text.ts";
 import { Cluster } from "../../testing/index.ts";
+import type { AccessChange } from "../../tools/console/server/access/routes.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 
 let cluster: Cluster;

@@ -1,8 +1,8 @@
 // test: the Access and Transactions pages in Chromium: their actions, and their empty and failing states.
 import { expect, it } from "vitest";
-import { builtPages } from "../../console/built-pages.ts";
 import { allow, patternOf } from "../../proto/security/acl-text.ts";
 import { Cluster } from "../../testing/index.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { testConsole, testToken } from "./api-client.ts";
 import { type ConsoleTab, missingChromium, openConsole } from "./browser.ts";

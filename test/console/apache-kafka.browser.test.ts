@@ -2,11 +2,11 @@
 // Chromium. The tests build on each other, so that the pages have something to show.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as client from "../../client/index.ts";
-import { builtPages } from "../../console/built-pages.ts";
-import type { FollowLine } from "../../console/server/records/follow.ts";
-import type { SearchQuery } from "../../console/server/records/routes.ts";
-import { throttle } from "../../operations/balance/reassignment.ts";
 import * as streams from "../../streams/index.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
+import type { FollowLine } from "../../tools/console/server/records/follow.ts";
+import type { SearchQuery } from "../../tools/console/server/records/routes.ts";
+import { throttle } from "../../tools/operations/balance/reassignment.ts";
 import { installed } from "../conformance/clients/installed.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";

@@ -1,11 +1,11 @@
 // test: starts the console's server in this process, and calls its API with the types that the pages have.
 import { hc } from "hono/client";
 import { openAccess } from "../../base/real/http-client.ts";
-import { startCanary } from "../../cli/watch/canary.ts";
-import type { Api } from "../../console/server/api.ts";
-import { tokenHeader } from "../../console/server/guard.ts";
-import type { ConsoleOptions } from "../../console/server/options.ts";
-import { startConsole } from "../../console/server/start.ts";
+import { startCanary } from "../../tools/cli/watch/canary.ts";
+import type { Api } from "../../tools/console/server/api.ts";
+import { tokenHeader } from "../../tools/console/server/guard.ts";
+import type { ConsoleOptions } from "../../tools/console/server/options.ts";
+import { startConsole } from "../../tools/console/server/start.ts";
 
 export const testToken = "token-for-the-tests";
 

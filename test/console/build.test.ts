@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { parseSync } from "oxc-parser";
 import { expect, it } from "vitest";
-import { builtPages } from "../../console/built-pages.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { root } from "../support/tidy/source-tree.ts";
 
 /** The project's files that load with `entry`. Imports of types alone and `import()` do not count. */
@@ -31,16 +31,16 @@ it("builds pages of at most 700 KB, and 250 KB with gzip", async () => {
 });
 
 it("gives the browser only types from the server", () => {
-  const loaded = loadedWith("console/pages/main.tsx");
-  expect(loaded).toContain("console/pages/shell/menu.ts");
+  const loaded = loadedWith("tools/console/pages/main.tsx");
+  expect(loaded).toContain("tools/console/pages/shell/menu.ts");
   // A clone rebuilds the pages only after a change in these places.
-  const watched = /^(console\/(pages|commands)\/|base\/(formats\/)?[^/]+$)/;
+  const watched = /^(tools\/console\/(pages|commands)\/|base\/(formats\/)?[^/]+$)/;
   expect(loaded.filter((path) => !watched.test(path))).toEqual([]);
 });
 
-it.each(["cli/main.ts", "cli/node/start.ts", "cli/launch/dev.ts", "services/start.ts"])(
+it.each(["tools/cli/main.ts", "tools/cli/node/start.ts", "tools/cli/launch/dev.ts", "services/start.ts"])(
   "loads nothing of the console with %s",
   (entry) => {
-    expect(loadedWith(entry).filter((path) => path.startsWith("console/"))).toEqual([]);
+    expect(loadedWith(entry).filter((path) => path.startsWith("tools/console/"))).toEqual([]);
   },
 );

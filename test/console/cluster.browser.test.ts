@@ -1,9 +1,9 @@
 // test: the overview, the partition map and the brokers' pages in Chromium, on real broker processes.
 import { randomBytes } from "node:crypto";
 import { describe, it } from "vitest";
-import { devControls } from "../../cli/console/dev-controls.ts";
 import { Producer } from "../../client/index.ts";
-import { builtPages } from "../../console/built-pages.ts";
+import { devControls } from "../../tools/cli/console/dev-controls.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { runCluster } from "../process/running-cluster.ts";
 import { testConsole, testToken } from "./api-client.ts";

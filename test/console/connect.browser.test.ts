@@ -1,8 +1,8 @@
 // test: the Connect pages in a browser, with a real worker.
 import { expect, it } from "vitest";
 import { openAccess } from "../../base/real/http-client.ts";
-import { builtPages } from "../../console/built-pages.ts";
 import { Cluster } from "../../testing/index.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { TestWorker } from "../connect/test-worker.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { testConsole, testToken } from "./api-client.ts";

@@ -1,9 +1,9 @@
 // test: the canary and its limits, on a cluster that has no HTTP listeners, like Apache Kafka.
 import { expect, it } from "vitest";
-import { startCanary } from "../../cli/watch/canary.ts";
-import type { StartCanary } from "../../console/server/options.ts";
-import { canaryTopic } from "../../operations/tool-topics.ts";
 import { Cluster } from "../../testing/index.ts";
+import { startCanary } from "../../tools/cli/watch/canary.ts";
+import type { StartCanary } from "../../tools/console/server/options.ts";
+import { canaryTopic } from "../../tools/operations/tool-topics.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 
 const pollOptions = { timeout: 30_000 };

@@ -2,9 +2,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { Cluster as Connections } from "../../client/shells.ts";
-import type { ResetChoice } from "../../console/commands/groups.ts";
-import { Survey } from "../../operations/survey/survey.ts";
 import { Cluster } from "../../testing/index.ts";
+import type { ResetChoice } from "../../tools/console/commands/groups.ts";
+import { Survey } from "../../tools/operations/survey/survey.ts";
 import { testConsole } from "./api-client.ts";
 
 const pollOptions = { timeout: 30_000 };

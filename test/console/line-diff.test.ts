@@ -1,7 +1,7 @@
 // test: the differences between two versions of a schema.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { lineDiff } from "../../console/pages/schemas/line-diff.ts";
+import { lineDiff } from "../../tools/console/pages/schemas/line-diff.ts";
 
 const lines = fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 7 });
 

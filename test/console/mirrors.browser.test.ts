@@ -1,7 +1,7 @@
 // test: a standby cluster in the console, while its mirror runs and after it has stopped.
 import { expect, it } from "vitest";
-import { builtPages } from "../../console/built-pages.ts";
 import { Cluster } from "../../testing/index.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { runCommand } from "../process/command.ts";
 import { ageMirrors } from "../support/age-mirrors.ts";

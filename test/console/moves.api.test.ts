@@ -2,8 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import type { Admin } from "../../client/index.ts";
-import { clusterSnapshot, throttleOf } from "../../operations/balance/reassignment.ts";
 import { Cluster } from "../../testing/index.ts";
+import { clusterSnapshot, throttleOf } from "../../tools/operations/balance/reassignment.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 
 let cluster: Cluster;

@@ -1,7 +1,7 @@
 // test: checks a command that the console shows against the real command line, without running it.
 import type { Command } from "commander";
-import { commandTree } from "../../cli/main.ts";
-import { argumentsOf, type OttlaCommand } from "../../console/commands/ottla-command.ts";
+import { commandTree } from "../../tools/cli/main.ts";
+import { argumentsOf, type OttlaCommand } from "../../tools/console/commands/ottla-command.ts";
 
 const line = {
   program: ["ottla"],

@@ -1,8 +1,8 @@
 // test: a stuck queue with dead letters, in the console and in `ottla cluster status`.
 import { expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
-import { builtPages } from "../../console/built-pages.ts";
 import { Cluster } from "../../testing/index.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { ottla } from "../process/command.ts";
 import { ShareMember } from "../support/share-member.ts";

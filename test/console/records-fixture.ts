@@ -1,8 +1,8 @@
 // test: calls the console's record routes as the page does.
-import type { ProblemLine } from "../../console/server/records/reading.ts";
-import type { SearchQuery } from "../../console/server/records/routes.ts";
-import type { Row } from "../../console/server/records/rows.ts";
-import type { SearchLine } from "../../console/server/records/search.ts";
+import type { ProblemLine } from "../../tools/console/server/records/reading.ts";
+import type { SearchQuery } from "../../tools/console/server/records/routes.ts";
+import type { Row } from "../../tools/console/server/records/rows.ts";
+import type { SearchLine } from "../../tools/console/server/records/search.ts";
 import type { TestConsole } from "./api-client.ts";
 
 export async function* linesOf<Line>({ body }: Pick<Response, "body">): AsyncGenerator<Line> {

@@ -5,8 +5,6 @@ import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { contentOfLine, type RecordContent } from "../../base/formats/record-line.ts";
 import { bytes, type Codec, json, string, topic as typedTopic } from "../../client/index.ts";
-import { openRecord, requestOf } from "../../console/pages/records/typed-parts.ts";
-import type { WholeRecord } from "../../console/server/records/rows.ts";
 import { idPrefixBytes } from "../../proto/schemas/framing.ts";
 import { ValueChecker } from "../../registry/formats/json/check-value.ts";
 import { readJsonSchema } from "../../registry/formats/json/read-schema.ts";
@@ -14,6 +12,8 @@ import { ProtobufSchema } from "../../registry/formats/protobuf/protobuf-schema.
 import { writeFields } from "../../registry/formats/protobuf/wire.ts";
 import { avro, jsonSchema, protobuf } from "../../registry/index.ts";
 import { Cluster } from "../../testing/index.ts";
+import { openRecord, requestOf } from "../../tools/console/pages/records/typed-parts.ts";
+import type { WholeRecord } from "../../tools/console/server/records/rows.ts";
 import { testSeed } from "../parts/seed.ts";
 import { samples as avroSamples } from "../schemas/avro-generated.ts";
 import { jsonSample } from "../schemas/json-generated.ts";

@@ -1,11 +1,11 @@
 // test: the record routes tell aborted and open transactions from committed ones, and notice a truncation.
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { withOutcomes } from "../../console/pages/records/outcomes.ts";
-import type { FollowLine, Positions } from "../../console/server/records/follow.ts";
-import type { ProblemLine } from "../../console/server/records/reading.ts";
-import type { Row } from "../../console/server/records/rows.ts";
 import { Cluster } from "../../testing/index.ts";
+import { withOutcomes } from "../../tools/console/pages/records/outcomes.ts";
+import type { FollowLine, Positions } from "../../tools/console/server/records/follow.ts";
+import type { ProblemLine } from "../../tools/console/server/records/reading.ts";
+import type { Row } from "../../tools/console/server/records/rows.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 import { linesOf, searchPage, textOf } from "./records-fixture.ts";
 

@@ -1,9 +1,9 @@
 // test: pages through generated logs with small limits, and compares the matches with a plain model.
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { SearchQuery } from "../../console/server/records/routes.ts";
-import type { Row } from "../../console/server/records/rows.ts";
 import { Cluster } from "../../testing/index.ts";
+import type { SearchQuery } from "../../tools/console/server/records/routes.ts";
+import type { Row } from "../../tools/console/server/records/rows.ts";
 import { testSeed } from "../parts/seed.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 import { searchPage } from "./records-fixture.ts";

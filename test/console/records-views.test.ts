@@ -3,14 +3,14 @@ import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { JsonText, pathWith, type Span, stepsOf, textAt } from "../../base/json-text.ts";
 import { timeOf } from "../../client/core.ts";
-import { cellsOf, fieldsOf, suggestionsOf, titleOf } from "../../console/pages/records/fields.ts";
-import { type Folds, linesOf, usualFolds } from "../../console/pages/records/json-lines.ts";
-import { excerptsOf, marksIn, soughtIn } from "../../console/pages/records/marks.ts";
-import { blank, draftOf, parametersOf, queryOf } from "../../console/pages/records/query.ts";
-import { hexDump, lineOf, viewsOf } from "../../console/pages/records/views.ts";
-import { moment } from "../../console/pages/ui/amounts.ts";
-import type { Condition } from "../../console/server/records/filter.ts";
 import { parsePath, someAtPath } from "../../registry/tools/json-path.ts";
+import { cellsOf, fieldsOf, suggestionsOf, titleOf } from "../../tools/console/pages/records/fields.ts";
+import { type Folds, linesOf, usualFolds } from "../../tools/console/pages/records/json-lines.ts";
+import { excerptsOf, marksIn, soughtIn } from "../../tools/console/pages/records/marks.ts";
+import { blank, draftOf, parametersOf, queryOf } from "../../tools/console/pages/records/query.ts";
+import { hexDump, lineOf, viewsOf } from "../../tools/console/pages/records/views.ts";
+import { moment } from "../../tools/console/pages/ui/amounts.ts";
+import type { Condition } from "../../tools/console/server/records/filter.ts";
 
 /** The lines of the JSON view as text. A fold or gap is the number of what it hides. */
 function shown(text: string, marks: Span[] = [], folds: Folds = usualFolds): string[] {

@@ -4,19 +4,19 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { contentOfLine, type RecordContent } from "../../base/formats/record-line.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { RegistryClient } from "../../client/shells.ts";
+import { RecordCursor } from "../../proto/batch/record-cursor.ts";
+import { idBytes } from "../../proto/schemas/framing.ts";
+import type { SchemaType } from "../../proto/schemas/types.ts";
+import { Cluster } from "../../testing/index.ts";
 import {
   inForm,
   openRecord,
   requestOf,
   type TypedRecord,
   withSchema,
-} from "../../console/pages/records/typed-parts.ts";
-import { downloadLine } from "../../console/server/records/download.ts";
-import type { WriteRequest } from "../../console/server/records/write-routes.ts";
-import { RecordCursor } from "../../proto/batch/record-cursor.ts";
-import { idBytes } from "../../proto/schemas/framing.ts";
-import type { SchemaType } from "../../proto/schemas/types.ts";
-import { Cluster } from "../../testing/index.ts";
+} from "../../tools/console/pages/records/typed-parts.ts";
+import { downloadLine } from "../../tools/console/server/records/download.ts";
+import type { WriteRequest } from "../../tools/console/server/records/write-routes.ts";
 import { registryRelay } from "../schemas/connect-fixture.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 import { searchPage } from "./records-fixture.ts";

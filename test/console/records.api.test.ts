@@ -2,11 +2,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { argumentsOf, type OttlaCommand } from "../../console/commands/ottla-command.ts";
-import { copyCommands } from "../../console/commands/writes.ts";
-import type { FollowLine, Positions } from "../../console/server/records/follow.ts";
-import type { ProblemLine } from "../../console/server/records/reading.ts";
 import { Cluster } from "../../testing/index.ts";
+import { argumentsOf, type OttlaCommand } from "../../tools/console/commands/ottla-command.ts";
+import { copyCommands } from "../../tools/console/commands/writes.ts";
+import type { FollowLine, Positions } from "../../tools/console/server/records/follow.ts";
+import type { ProblemLine } from "../../tools/console/server/records/reading.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 import { linesOf, searchPage, textOf } from "./records-fixture.ts";
 

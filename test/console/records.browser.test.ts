@@ -1,8 +1,8 @@
 // test: the records tab in a browser: one record in a million, exact views, writing, following, failures.
 import { readFile } from "node:fs/promises";
 import { expect, test } from "vitest";
-import { builtPages } from "../../console/built-pages.ts";
 import { Cluster } from "../../testing/index.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { testConsole, testToken } from "./api-client.ts";
 import { type ConsoleTab, missingChromium, openConsole } from "./browser.ts";

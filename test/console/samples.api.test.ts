@@ -1,9 +1,9 @@
 // test: sample traffic from the console of a real `ottla dev`, and the names that it must leave alone.
 import { expect, it, vi } from "vitest";
-import { signalBroker } from "../../cli/launch/cluster-folder.ts";
 import { Admin } from "../../client/index.ts";
-import { sampleGroups, sampleTopics } from "../../operations/tool-topics.ts";
 import { Cluster } from "../../testing/index.ts";
+import { signalBroker } from "../../tools/cli/launch/cluster-folder.ts";
+import { sampleGroups, sampleTopics } from "../../tools/operations/tool-topics.ts";
 import { ottla } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { testConsole } from "./api-client.ts";

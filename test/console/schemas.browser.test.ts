@@ -1,9 +1,9 @@
 // test: the Schemas pages, and registered records on a topic's page, in Chromium.
 import { expect, it } from "vitest";
 import { topic } from "../../client/index.ts";
-import { builtPages } from "../../console/built-pages.ts";
 import { avro } from "../../registry/index.ts";
 import { Cluster } from "../../testing/index.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { testConsole, testToken } from "./api-client.ts";
 import { missingChromium, openConsole } from "./browser.ts";

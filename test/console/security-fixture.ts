@@ -4,10 +4,10 @@ import { createServer, type IncomingHttpHeaders, type RequestListener, request }
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import type { Admin } from "../../client/index.ts";
-import { createApi } from "../../console/server/api.ts";
-import { ConsoleContext } from "../../console/server/context.ts";
-import { tokenHeader } from "../../console/server/guard.ts";
-import type { ConsoleOptions } from "../../console/server/options.ts";
+import { createApi } from "../../tools/console/server/api.ts";
+import { ConsoleContext } from "../../tools/console/server/context.ts";
+import { tokenHeader } from "../../tools/console/server/guard.ts";
+import type { ConsoleOptions } from "../../tools/console/server/options.ts";
 
 export interface Route {
   readonly method: string;

@@ -5,12 +5,12 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openAccess } from "../../base/real/http-client.ts";
-import { freeFirstPort } from "../../cli/launch/ports.ts";
 import * as client from "../../client/index.ts";
-import { securityHeaders, tokenHeader } from "../../console/server/guard.ts";
 import { allow, parseResource } from "../../proto/security/acl-text.ts";
 import * as streams from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
+import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
+import { securityHeaders, tokenHeader } from "../../tools/console/server/guard.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { root } from "../support/tidy/source-tree.ts";
 import { type TestConsole, testConsole, testToken } from "./api-client.ts";
@@ -187,7 +187,7 @@ describe("code and markup", { timeout: 60_000 }, () => {
     const code = /\beval(\s*\(|:)|\bFunction\s*\(|["'](node:)?(vm|child_process)["']/;
     const markup = /(inner|outer|Adjacent)HTML|document\.write|srcDoc|DOMParser|ContextualFragment/;
     const forbidden = new RegExp(`${code.source}|${markup.source}`, "i");
-    const files = globSync("console/{server,pages,commands}/**/*.{ts,tsx,html}", { cwd: root }).filter(
+    const files = globSync("tools/console/{server,pages,commands}/**/*.{ts,tsx,html}", { cwd: root }).filter(
       (file) => !file.endsWith(".test.ts"),
     );
     expect(files.length).toBeGreaterThan(50);

@@ -2,10 +2,10 @@
 import { expect, it } from "vitest";
 import { openAccess } from "../../base/real/http-client.ts";
 import * as client from "../../client/index.ts";
-import { builtPages } from "../../console/built-pages.ts";
 import { allow, patternOf } from "../../proto/security/acl-text.ts";
 import * as streams from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { testConsole, testToken } from "./api-client.ts";

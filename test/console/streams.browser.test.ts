@@ -1,9 +1,9 @@
 // test: the Streams pages in a browser.
 import { expect, it } from "vitest";
 import * as client from "../../client/index.ts";
-import { builtPages } from "../../console/built-pages.ts";
 import * as streams from "../../streams/index.ts";
 import { Cluster } from "../../testing/index.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { testConsole, testToken } from "./api-client.ts";

@@ -1,6 +1,6 @@
 // test: the columns of a table at every width.
 import { expect, test } from "vitest";
-import { type ColumnSize, fitColumns } from "../../console/pages/ui/table-fit.ts";
+import { type ColumnSize, fitColumns } from "../../tools/console/pages/ui/table-fit.ts";
 
 const all: ColumnSize[] = [
   {},

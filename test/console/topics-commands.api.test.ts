@@ -3,10 +3,10 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { resetCommand } from "../../console/commands/groups.ts";
-import { commandText, type OttlaCommand } from "../../console/commands/ottla-command.ts";
-import { deleteTopicCommand } from "../../console/commands/topics.ts";
 import { Cluster } from "../../testing/index.ts";
+import { resetCommand } from "../../tools/console/commands/groups.ts";
+import { commandText, type OttlaCommand } from "../../tools/console/commands/ottla-command.ts";
+import { deleteTopicCommand } from "../../tools/console/commands/topics.ts";
 
 test("a list of offsets is piped to the reset, and a topic is deleted only with its own id", async () => {
   await using cluster = await Cluster.start({ brokers: 1 });

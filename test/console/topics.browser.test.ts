@@ -1,7 +1,7 @@
 // test: the topics and groups pages in Chromium.
 import { expect, test } from "vitest";
-import { builtPages } from "../../console/built-pages.ts";
 import { Cluster } from "../../testing/index.ts";
+import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { testConsole, testToken } from "./api-client.ts";
 import { type ConsoleTab, missingChromium, openConsole } from "./browser.ts";

@@ -2,8 +2,8 @@
 // their disk. All tests share the cluster, so each one must restore it.
 import { Kafka, logLevel } from "kafkajs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { Consumer, Producer } from "../../client/index.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { ContainerCluster } from "./container-cluster.ts";
 import { findDocker } from "./docker.ts";

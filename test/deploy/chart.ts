@@ -5,8 +5,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { initSecurity } from "../../cli/security/init/init.ts";
 import { type NodeConfig, resolveConfig } from "../../services/config/node-config.ts";
+import { initSecurity } from "../../tools/cli/security/init/init.ts";
 import type { FakeKubernetes } from "./fake-kubernetes.ts";
 import { type Manifest, Manifests } from "./manifests.ts";
 import { type Ran, run, tool } from "./tools.ts";

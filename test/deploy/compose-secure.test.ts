@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { parse } from "yaml";
 import { freePort } from "../../base/real/free-ports.ts";
-import { initSecurity } from "../../cli/security/init/init.ts";
+import { initSecurity } from "../../tools/cli/security/init/init.ts";
 import { ottla } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { runToEnd } from "./chart.ts";

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { expect } from "vitest";
-import { tokenHeader } from "../../console/server/guard.ts";
+import { tokenHeader } from "../../tools/console/server/guard.ts";
 
 const launcher = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));
 const pollOptions = { timeout: 60_000, interval: 300 };

@@ -1,6 +1,6 @@
 // test: `kill -9` of a partition leader under load, with real processes.
 import { describe, expect, it } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { createTopic, inSync, runCluster } from "../process/running-cluster.ts";
 
 describe("a killed leader", () => {

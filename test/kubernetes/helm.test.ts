@@ -1,7 +1,7 @@
 // test: follows docs/operate/helm.md on a real Kubernetes, and prints the longest pauses of each step.
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { initSecurity } from "../../cli/security/init/init.ts";
+import { initSecurity } from "../../tools/cli/security/init/init.ts";
 import { chart, type Values } from "../deploy/chart.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";

@@ -1,7 +1,7 @@
 // test: the Helm release `events` in a namespace of its own, and the commands that an operator runs on it.
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
-import type { FailoverReport } from "../../cli/failover/report.ts";
+import type { FailoverReport } from "../../tools/cli/failover/report.ts";
 import { chart, type Values } from "../deploy/chart.ts";
 import type { Manifest } from "../deploy/manifests.ts";
 import { root } from "../support/tidy/source-tree.ts";

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { filesOf, pageName, resultsName } from "../../cli/bench/publish/page.ts";
-import { objectionTo, type Results } from "../../cli/bench/publish/results.ts";
+import { filesOf, pageName, resultsName } from "../../tools/cli/bench/publish/page.ts";
+import { objectionTo, type Results } from "../../tools/cli/bench/publish/results.ts";
 import { root } from "../package/installed-project.ts";
 
 const read = (name: string): string => readFileSync(join(root, "docs/reference", name), "utf8");

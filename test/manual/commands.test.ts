@@ -2,7 +2,7 @@
 // covers the commands that samples.test.ts does not run.
 import type { Command } from "commander";
 import { expect, it } from "vitest";
-import { commandTree } from "../../cli/main.ts";
+import { commandTree } from "../../tools/cli/main.ts";
 import { type Page, readPages } from "./pages.ts";
 
 const program = await commandTree();

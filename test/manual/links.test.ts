@@ -6,8 +6,8 @@ import { describe, expect, it } from "vitest";
 import { root } from "../package/installed-project.ts";
 import { type Page, proseOf, readPages } from "./pages.ts";
 
-const folders = "base,bench,bin,cli,client,cluster,connect,data,deploy,docs,examples,proto,scripts,services,";
-const allFolders = `{${folders}console,operations,streams,test,testing}`;
+const folders = "base,bin,client,cluster,connect,data,deploy,docs,examples,proto,scripts,services,";
+const allFolders = `{${folders}streams,test,testing,tools}`;
 const pages = new Map(readPages(`{*.md,${allFolders}/**/*.md}`).map((page) => [page.path, page]));
 
 interface Link {

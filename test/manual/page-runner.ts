@@ -6,7 +6,7 @@ import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import type { ExpectStatic } from "vitest";
-import { portsOf } from "../../cli/launch/ports.ts";
+import { portsOf } from "../../tools/cli/launch/ports.ts";
 import { type Block, commandsOf, contextOf, isRun } from "./pages.ts";
 
 /** What the page's addresses and variables stand for in this run. */

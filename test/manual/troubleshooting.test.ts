@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import { root } from "../package/installed-project.ts";
 
-const folders = "{base,bin,cli,client,cluster,connect,operations,proto,services,streams,testing}";
+const folders = "{base,bin,client,cluster,connect,proto,services,streams,testing,tools}";
 const sources = globSync([`${folders}/**/*.{ts,mjs}`, "scripts/build.ts"], {
   cwd: root,
   exclude: ["**/*.test.ts", "proto/*/generated/**"],

@@ -3,10 +3,10 @@ import { expect, it, vi } from "vitest";
 import { forEachAtOnce } from "../../base/for-each-at-once.ts";
 import { tryListOffsets } from "../../client/admin/group-offsets.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { syncAcls } from "../../operations/mirror/acl-sync.ts";
-import { everything } from "../../operations/mirror/selection.ts";
-import { surveyTopics } from "../../operations/mirror/survey.ts";
 import { copiedOffsetEpoch, producerIdShift } from "../../proto/mirror.ts";
+import { syncAcls } from "../../tools/operations/mirror/acl-sync.ts";
+import { everything } from "../../tools/operations/mirror/selection.ts";
+import { surveyTopics } from "../../tools/operations/mirror/survey.ts";
 import type { VirtualBrokers } from "../support/virtual-brokers.ts";
 import {
   acl,

@@ -1,8 +1,8 @@
 // test: a share group skips no job when its topic moves or fails over.
 import { expect, it } from "vitest";
-import { syncGroups } from "../../operations/mirror/group-sync.ts";
-import { planMirror } from "../../operations/mirror/plan.ts";
-import { everything } from "../../operations/mirror/selection.ts";
+import { syncGroups } from "../../tools/operations/mirror/group-sync.ts";
+import { planMirror } from "../../tools/operations/mirror/plan.ts";
+import { everything } from "../../tools/operations/mirror/selection.ts";
 import { ShareMember } from "../support/share-member.ts";
 import type { VirtualBrokers } from "../support/virtual-brokers.ts";
 import { commit, committed, create, TwoClusters, write } from "./two-clusters.ts";

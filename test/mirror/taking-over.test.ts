@@ -1,8 +1,8 @@
 // test: how a mirror starts and ends: plans, conflicts, promotion, failover, recovery and the way back.
 import { expect, it } from "vitest";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { planMirror } from "../../operations/mirror/plan.ts";
-import { everything } from "../../operations/mirror/selection.ts";
+import { planMirror } from "../../tools/operations/mirror/plan.ts";
+import { everything } from "../../tools/operations/mirror/selection.ts";
 import {
   commit,
   committed,

@@ -1,18 +1,18 @@
 // test: a source and a target cluster in one virtual world, with a mirror between them.
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
-import { compareTopic } from "../../operations/mirror/compare.ts";
-import { connectEnd, type MirrorEnds } from "../../operations/mirror/ends.ts";
-import { failOver, planFailover } from "../../operations/mirror/failover.ts";
-import { Mirror } from "../../operations/mirror/mirror.ts";
-import { describeMirrors } from "../../operations/mirror/mirror-calls.ts";
-import { Promotion, type PromotionOptions } from "../../operations/mirror/promote.ts";
-import { planRecovery, recoverTopic } from "../../operations/mirror/recover.ts";
-import { everything, type Selection } from "../../operations/mirror/selection.ts";
-import { surveyTopics } from "../../operations/mirror/survey.ts";
 import { buildBatch, emptyBatch } from "../../proto/batch/build.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import { whyNotCopied } from "../../services/config/topic-settings.ts";
+import { compareTopic } from "../../tools/operations/mirror/compare.ts";
+import { connectEnd, type MirrorEnds } from "../../tools/operations/mirror/ends.ts";
+import { failOver, planFailover } from "../../tools/operations/mirror/failover.ts";
+import { Mirror } from "../../tools/operations/mirror/mirror.ts";
+import { describeMirrors } from "../../tools/operations/mirror/mirror-calls.ts";
+import { Promotion, type PromotionOptions } from "../../tools/operations/mirror/promote.ts";
+import { planRecovery, recoverTopic } from "../../tools/operations/mirror/recover.ts";
+import { everything, type Selection } from "../../tools/operations/mirror/selection.ts";
+import { surveyTopics } from "../../tools/operations/mirror/survey.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
 type Settings = Record<string, string | number>;

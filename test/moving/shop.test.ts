@@ -3,10 +3,10 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { freePort } from "../../base/real/free-ports.ts";
-import { kafkaFrom, kafkaLibs } from "../../bench/systems/apache-kafka.ts";
-import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { Admin, Producer, string, topic } from "../../client/index.ts";
 import { avro } from "../../registry/index.ts";
+import { kafkaFrom, kafkaLibs } from "../../tools/bench/systems/apache-kafka.ts";
+import type { BenchCluster } from "../../tools/bench/systems/bench-cluster.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "../process/command.ts";
 import { allInSync, type RunningCluster, runCluster } from "../process/running-cluster.ts";

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import kafkajs from "kafkajs";
-import { kafkaLibs } from "../../bench/systems/apache-kafka.ts";
 import {
   type AnyTopic,
   ClientError,
@@ -18,6 +17,7 @@ import {
 } from "../../client/index.ts";
 import { avro } from "../../registry/index.ts";
 import { Streams } from "../../streams/index.ts";
+import { kafkaLibs } from "../../tools/bench/systems/apache-kafka.ts";
 import { until } from "../support/until.ts";
 
 export interface Site {

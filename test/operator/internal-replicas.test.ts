@@ -3,8 +3,8 @@ import { expect, it } from "vitest";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import { findTopic, isReassigning, type PartitionImage } from "../../cluster/metadata/image.ts";
 import { offsetsTopic, transactionsTopic } from "../../cluster/metadata/internal-topics.ts";
-import { dropWarning, planDrain } from "../../operations/balance/planning.ts";
-import { clusterSnapshot, startMoves } from "../../operations/balance/reassignment.ts";
+import { dropWarning, planDrain } from "../../tools/operations/balance/planning.ts";
+import { clusterSnapshot, startMoves } from "../../tools/operations/balance/reassignment.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
 /** Node 1 runs alone, and has created both topics. */

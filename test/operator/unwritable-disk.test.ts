@@ -15,8 +15,8 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { ClusterFolder } from "../../cli/launch/cluster-folder.ts";
 import { Producer } from "../../client/index.ts";
+import { ClusterFolder } from "../../tools/cli/launch/cluster-folder.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { ottla } from "../process/command.ts";
 import { inSync, type RunningCluster, runCluster } from "../process/running-cluster.ts";

@@ -1,9 +1,9 @@
 // test: when writes fail although every broker answers and is in sync, the status check, the tools that poll
 // and the node's own warnings all say so, and name the broker to look at.
 import { describe, expect, it } from "vitest";
-import { ClusterProbe } from "../../operations/status/cluster-probe.ts";
-import { HealthWatch } from "../../operations/status/health-watch.ts";
-import { clusterStatus } from "../../operations/status/inspect-cluster.ts";
+import { ClusterProbe } from "../../tools/operations/status/cluster-probe.ts";
+import { HealthWatch } from "../../tools/operations/status/health-watch.ts";
+import { clusterStatus } from "../../tools/operations/status/inspect-cluster.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
 /** No follower leaves the ISR, and no leader hands over, while a test runs. */

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { isProcessAlive } from "../../cli/launch/broker-process.ts";
+import { isProcessAlive } from "../../tools/cli/launch/broker-process.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { until } from "../support/until.ts";
 import { readHistory, writeHistory } from "./history.ts";

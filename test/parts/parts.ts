@@ -75,7 +75,7 @@ export const parts: readonly Part[] = [
     name: "slow",
     about: "tests that try every crash point, start many clusters, or wait for real timeouts",
     files: [
-      "cli/watch/gather.test.ts",
+      "tools/cli/watch/gather.test.ts",
       "cluster/log/cleaning/{clean-log,transactions}.test.ts",
       "test/connect/unread-options/unread-options.test.ts",
       "test/broker/cut-off-broker.test.ts",
@@ -85,14 +85,14 @@ export const parts: readonly Part[] = [
       "testing/{chaos,fake-timers,leftovers,rack}.test.ts",
     ],
     needs: [],
-    covers: ["cluster/", "client/", "streams/", "connect/", "testing/", "cli/watch/"],
+    covers: ["cluster/", "client/", "streams/", "connect/", "testing/", "tools/cli/watch/"],
   },
   {
     name: "kills",
     about: "kills, pauses, power cuts and replacements of brokers under load",
     files: ["test/process/{kill-brokers,paused-broker,replaced-broker,power-cut,failover}.test.ts"],
     needs: [],
-    covers: ["cluster/", "services/", "cli/launch/", "test/process/"],
+    covers: ["cluster/", "services/", "tools/cli/launch/", "test/process/"],
   },
   {
     name: "disks",
@@ -150,8 +150,8 @@ export const parts: readonly Part[] = [
     files: ["test/queues/**/*.test.ts"],
     needs: [],
     covers: [
-      "cli/groups/",
-      "operations/dead-letters/",
+      "tools/cli/groups/",
+      "tools/operations/dead-letters/",
       "client/share/",
       "client/run/",
       "cluster/coordinator/",
@@ -184,9 +184,9 @@ export const parts: readonly Part[] = [
   {
     name: "connect-workers",
     about: "Connect workers on a cluster: tasks, errors, settings, guards, data of the last release",
-    files: ["{cli,connect}/**/*.cluster.test.ts"],
+    files: ["{tools/cli,connect}/**/*.cluster.test.ts"],
     needs: [],
-    covers: ["connect/", "cli/connect/"],
+    covers: ["connect/", "tools/cli/connect/"],
   },
   {
     name: "connectors",
@@ -214,7 +214,7 @@ export const parts: readonly Part[] = [
     about: "the tutorial and Connect's manual, from the packed package, and examples/connect",
     files: ["test/connect/manual/{manual,tutorial}.test.ts", "test/connect/examples.test.ts"],
     needs: ["package", "databases", "servers"],
-    covers: ["docs/tutorial.md", "docs/guide/connect/", "examples/connect/", "cli/connect/"],
+    covers: ["docs/tutorial.md", "docs/guide/connect/", "examples/connect/", "tools/cli/connect/"],
   },
   {
     name: "samples",
@@ -228,7 +228,7 @@ export const parts: readonly Part[] = [
     about: "the commands in the operator's manual and the reference, from the packed package",
     files: ["test/manual/operator-pages.test.ts"],
     needs: ["package"],
-    covers: ["docs/operate/", "docs/reference/input-files.md", "cli/"],
+    covers: ["docs/operate/", "docs/reference/input-files.md", "tools/cli/"],
   },
   {
     name: "type-matrix",
@@ -260,8 +260,8 @@ export const parts: readonly Part[] = [
     files: ["test/security/**/*.process.test.ts", "test/security/client.test.ts"],
     needs: [],
     covers: [
-      "cli/security/",
-      "operations/access/",
+      "tools/cli/security/",
+      "tools/operations/access/",
       "services/security/",
       "proto/security/",
       "base/real/tls/",
@@ -283,21 +283,21 @@ export const parts: readonly Part[] = [
       "test/process/{advertised-address,cluster-status-problems,mirror-commands}.test.ts",
     ],
     needs: ["kafka", "redis"],
-    covers: ["cli/", "bench/", "bin/"],
+    covers: ["tools/cli/", "tools/bench/", "bin/"],
   },
   {
     name: "console",
     about: "the console's API on real clusters: searches, changes, denied requests, brokers that are down",
     files: ["test/console/**/*.api.test.ts"],
     needs: [],
-    covers: ["console/server/", "cli/console/", "operations/", "test/console/"],
+    covers: ["tools/console/server/", "tools/cli/console/", "tools/operations/", "test/console/"],
   },
   {
     name: "console-browser",
     about: "the console in Chromium: a failover, a search, a reset, a benchmark; axe and the keyboard",
     files: ["test/console/**/*.browser.test.ts"],
     needs: ["chromium", "java"],
-    covers: ["console/", "cli/console/", "test/console/"],
+    covers: ["tools/console/", "tools/cli/console/", "test/console/"],
   },
   {
     name: "schemas",
@@ -318,7 +318,13 @@ export const parts: readonly Part[] = [
     about: "one node that grows to three and then loses its disk, and changes of the replication factor",
     files: ["test/process/{growing,rejoin}.test.ts"],
     needs: [],
-    covers: ["cluster/controller/", "cluster/raft/", "operations/balance/", "cli/cluster/", "cli/topics/"],
+    covers: [
+      "cluster/controller/",
+      "cluster/raft/",
+      "tools/operations/balance/",
+      "tools/cli/cluster/",
+      "tools/cli/topics/",
+    ],
   },
   {
     name: "scaling",
@@ -338,7 +344,7 @@ export const parts: readonly Part[] = [
     about: "an absent replica, few file descriptors, a restarted pipeline, the console of ottla dev",
     files: ["test/process/{absent-replica,dev-console,open-files,pipeline-restart}.test.ts"],
     needs: [],
-    covers: ["cluster/", "base/real/", "client/run/", "cli/launch/"],
+    covers: ["cluster/", "base/real/", "client/run/", "tools/cli/launch/"],
   },
   {
     name: "soak",
@@ -387,7 +393,12 @@ export const parts: readonly Part[] = [
     about: "a live shop moves from Apache Kafka, while the mirror and a broker at each end are killed",
     files: ["test/moving/*.test.ts"],
     needs: ["kafka"],
-    covers: ["operations/mirror/", "cli/mirror/", "cluster/replication/mirror-appends.ts", "test/moving/"],
+    covers: [
+      "tools/operations/mirror/",
+      "tools/cli/mirror/",
+      "cluster/replication/mirror-appends.ts",
+      "test/moving/",
+    ],
   },
   {
     name: "consensus",
@@ -408,7 +419,7 @@ export const parts: readonly Part[] = [
       "bin/",
       "examples/",
       "client/kafkajs/",
-      "cli/kafkajs/",
+      "tools/cli/kafkajs/",
     ],
   },
   {
@@ -436,7 +447,7 @@ export const parts: readonly Part[] = [
       "connect/",
       "registry/",
       "testing/",
-      "cli/",
+      "tools/cli/",
       "services/config/",
       "test/releases/",
     ],
@@ -460,7 +471,7 @@ export const parts: readonly Part[] = [
     about: "the Helm chart on a real Kubernetes, under load: upgrades, scaling, Connect, failovers",
     files: ["test/kubernetes/*.test.ts"],
     needs: ["package", "kubernetes"],
-    covers: ["deploy/helm/", "cli/failover/", "test/kubernetes/"],
+    covers: ["deploy/helm/", "tools/cli/failover/", "test/kubernetes/"],
   },
   {
     name: "monitoring",

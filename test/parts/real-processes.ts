@@ -10,7 +10,7 @@ export const processTestsOfNpmTest = ["test/everyday/kill.test.ts", "test/confor
 const starters = [
   "node:child_process",
   "testcontainers",
-  "cli/launch/",
+  "tools/cli/launch/",
   "connect/contract/",
   "services/embedded/",
   "testing/",

@@ -7,10 +7,10 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { newClusterIds } from "../../cli/launch/dev-cluster.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { encodeRequest } from "../../proto/kafka/frames.ts";
 import { formatLogDirectory } from "../../services/format.ts";
+import { newClusterIds } from "../../tools/cli/launch/dev-cluster.ts";
 import { suiteFolder } from "../support/folders.ts";
 import { createTopic, type RunningCluster, runCluster } from "./running-cluster.ts";
 

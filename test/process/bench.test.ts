@@ -6,11 +6,11 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import type { BenchRow } from "../../bench/measure/row.ts";
-import { missingForBullMq } from "../../bench/queues/bullmq.ts";
-import type { PointResult } from "../../bench/run/run-types.ts";
-import type { WarmUp } from "../../bench/warm-up.ts";
-import type { WorkRow } from "../../cli/bench/work.ts";
+import type { BenchRow } from "../../tools/bench/measure/row.ts";
+import { missingForBullMq } from "../../tools/bench/queues/bullmq.ts";
+import type { PointResult } from "../../tools/bench/run/run-types.ts";
+import type { WarmUp } from "../../tools/bench/warm-up.ts";
+import type { WorkRow } from "../../tools/cli/bench/work.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { runCluster, temporaryFolder } from "./running-cluster.ts";
 

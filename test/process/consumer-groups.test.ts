@@ -3,8 +3,8 @@
 // is read, no committed record is read again, and no partition has two owners.
 
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import type { Admin } from "../../client/index.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { until } from "../support/until.ts";
 import { findProblems, findSharedPartitions, GroupMembers, type MemberProcess } from "./group-members.ts";
 import { createTopic, inSync, type RunningCluster, runCluster, temporaryFolder } from "./running-cluster.ts";

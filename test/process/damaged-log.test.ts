@@ -6,9 +6,9 @@ import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, wri
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { limits } from "../../base/limits.ts";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { Producer } from "../../client/index.ts";
 import { walkBatches } from "../../proto/batch/walk.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { until } from "../support/until.ts";
 import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 

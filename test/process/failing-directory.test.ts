@@ -4,8 +4,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
-import { ClusterFolder } from "../../cli/launch/cluster-folder.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
+import { ClusterFolder } from "../../tools/cli/launch/cluster-folder.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { createTopic, inSync, runCluster, temporaryFolder } from "./running-cluster.ts";
 import { InjectedCalls, missingStrace } from "./system-calls.ts";

@@ -19,9 +19,9 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, afterEach, describe, expect, it, vi } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
-import { ClusterFolder } from "../../cli/launch/cluster-folder.ts";
 import { Consumer, Producer } from "../../client/index.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
+import { ClusterFolder } from "../../tools/cli/launch/cluster-folder.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { until } from "../support/until.ts";
 import { createTopic, type RunningCluster, runCluster } from "./running-cluster.ts";

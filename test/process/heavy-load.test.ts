@@ -1,7 +1,7 @@
 // test: three brokers for a minute under more load than the disk can take: no broker is fenced, no
 // leadership moves, and no acknowledged record is lost.
 import { expect, it } from "vitest";
-import type { PointResult } from "../../bench/run/run-types.ts";
+import type { PointResult } from "../../tools/bench/run/run-types.ts";
 import { runCommand } from "./command.ts";
 
 const seconds = 60;

@@ -1,7 +1,7 @@
 // test: `kill -9` of real broker processes under load: no acknowledged record is lost, duplicated or out of
 // order.
 import { describe, expect, it } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { createTopic, inSync, runCluster } from "./running-cluster.ts";
 
 const rounds = Number(process.env.OTTLA_KILL_ROUNDS ?? 10);

@@ -4,9 +4,9 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
-import { ClusterFolder } from "../../cli/launch/cluster-folder.ts";
 import { Producer } from "../../client/index.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
+import { ClusterFolder } from "../../tools/cli/launch/cluster-folder.ts";
 import { createTopic, inSync, runCluster, temporaryFolder } from "./running-cluster.ts";
 
 const layer = fileURLToPath(new URL("./broken-disk-layer.ts", import.meta.url));

@@ -3,8 +3,8 @@
 // a leader that is cut off from its peers in one direction.
 
 import { describe, expect, it } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { Admin } from "../../client/index.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { until } from "../support/until.ts";
 import {
   createTopic,

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { realCodecs } from "../../base/real/codecs.ts";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { readBatches } from "../../proto/batch/read.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 const topic = "orders";

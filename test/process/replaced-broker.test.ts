@@ -2,8 +2,8 @@
 // to other brokers, or to them, and no acknowledged record is lost.
 import { rmSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import type { Admin } from "../../client/index.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { ottla, ottlaJson } from "./command.ts";
 import { createTopic, inSync, runCluster } from "./running-cluster.ts";
 

@@ -2,9 +2,9 @@
 // and to the next one and back. Raising the metadata version brings new features, keeps out older releases,
 // and can be undone.
 import { describe, expect, it } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import { type ConsumerRecord, Producer } from "../../client/index.ts";
 import { knownVersions, requiredVersion } from "../../cluster/metadata/metadata-version.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { earlierRelease, isInHistory, recentReleases } from "../upgrade/earlier-release.ts";

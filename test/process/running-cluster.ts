@@ -4,10 +4,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { DevCluster, type DevClusterOptions } from "../../cli/launch/dev-cluster.ts";
-import { freeFirstPort } from "../../cli/launch/ports.ts";
-import { type OneWayProxy, startProxiedCluster } from "../../cli/launch/proxied-cluster.ts";
 import { Admin } from "../../client/index.ts";
+import { DevCluster, type DevClusterOptions } from "../../tools/cli/launch/dev-cluster.ts";
+import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
+import { type OneWayProxy, startProxiedCluster } from "../../tools/cli/launch/proxied-cluster.ts";
 import { until } from "../support/until.ts";
 
 /** A folder that is removed at the end of its scope, after later resources of that scope were disposed. */

@@ -7,9 +7,9 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
-import type { WatchState } from "../../cli/watch/state.ts";
 import { Admin } from "../../client/index.ts";
 import { timelineKinds } from "../../services/timeline/timeline-kinds.ts";
+import type { WatchState } from "../../tools/cli/watch/state.ts";
 import { createTopic, inSync, type RunningCluster, runCluster } from "./running-cluster.ts";
 
 const program = fileURLToPath(new URL("../../bin/ottla.mjs", import.meta.url));

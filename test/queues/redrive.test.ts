@@ -2,9 +2,9 @@
 import { expect, it } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import { deadLetter, ShareConsumer, skip } from "../../client/index.ts";
-import { countDeadLetters } from "../../operations/dead-letters/backlog.ts";
-import { redrive } from "../../operations/dead-letters/redrive.ts";
 import { Cluster } from "../../testing/index.ts";
+import { countDeadLetters } from "../../tools/operations/dead-letters/backlog.ts";
+import { redrive } from "../../tools/operations/dead-letters/redrive.ts";
 
 const patiently = { timeout: 30_000 };
 

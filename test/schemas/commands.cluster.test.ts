@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
 import { openInput } from "../../base/formats/read-input.ts";
 import { realClientEnv } from "../../base/real/client-env.ts";
-import { writeAll } from "../../cli/records/write-records.ts";
-import { jsonEncoder } from "../../cli/schemas/json-encoder.ts";
-import { emptyRegistry, memoryClient } from "../../cli/schemas/memory-client.ts";
 import { SchemaCache } from "../../client/schemas/schema-cache.ts";
 import { Cluster } from "../../testing/index.ts";
+import { writeAll } from "../../tools/cli/records/write-records.ts";
+import { jsonEncoder } from "../../tools/cli/schemas/json-encoder.ts";
+import { emptyRegistry, memoryClient } from "../../tools/cli/schemas/memory-client.ts";
 import { type CommandEnd, ottla, runCommand } from "../process/command.ts";
 import { suiteFolder } from "../support/folders.ts";
 

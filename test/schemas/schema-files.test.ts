@@ -2,12 +2,12 @@
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, it } from "vitest";
-import { linkFiles } from "../../cli/schemas/linked-files.ts";
-import { emptyRegistry, memoryClient } from "../../cli/schemas/memory-client.ts";
-import { checkFiles, type Registering, registerReferences } from "../../cli/schemas/register-files.ts";
-import { readSchemaFile } from "../../cli/schemas/schema-file.ts";
 import type { RegistryClient } from "../../client/schemas/registry-client.ts";
 import { logicalWarnings } from "../../registry/tools/schema-check.ts";
+import { linkFiles } from "../../tools/cli/schemas/linked-files.ts";
+import { emptyRegistry, memoryClient } from "../../tools/cli/schemas/memory-client.ts";
+import { checkFiles, type Registering, registerReferences } from "../../tools/cli/schemas/register-files.ts";
+import { readSchemaFile } from "../../tools/cli/schemas/schema-file.ts";
 import { suiteFolder } from "../support/folders.ts";
 
 const top = suiteFolder();

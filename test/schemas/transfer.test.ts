@@ -1,14 +1,14 @@
 // test: export and import between registries in memory, with generated content and failures at every request.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import type { ImportChoices } from "../../cli/schemas/import-plan.ts";
-import { emptyRegistry, memoryClient } from "../../cli/schemas/memory-client.ts";
-import { readSettled, type Transfer } from "../../cli/schemas/read-registry.ts";
-import { changesOf, prepareImport, runImport } from "../../cli/schemas/run-import.ts";
-import { parseSnapshot, snapshotText } from "../../cli/schemas/snapshot.ts";
 import type { RegistryRequest } from "../../registry/core/exchange.ts";
 import type { MemoryRegistry } from "../../registry/core/memory-registry.ts";
 import { contextOf } from "../../registry/core/subject-names.ts";
+import type { ImportChoices } from "../../tools/cli/schemas/import-plan.ts";
+import { emptyRegistry, memoryClient } from "../../tools/cli/schemas/memory-client.ts";
+import { readSettled, type Transfer } from "../../tools/cli/schemas/read-registry.ts";
+import { changesOf, prepareImport, runImport } from "../../tools/cli/schemas/run-import.ts";
+import { parseSnapshot, snapshotText } from "../../tools/cli/schemas/snapshot.ts";
 
 type Handler = Pick<MemoryRegistry, "handle">;
 

@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { clientProperties } from "../../cli/security/client-properties.ts";
-import { accessInLine } from "../../operations/access/learn.ts";
 import { Cluster, type Settings } from "../../testing/index.ts";
+import { clientProperties } from "../../tools/cli/security/client-properties.ts";
+import { accessInLine } from "../../tools/operations/access/learn.ts";
 import { type MainEnd, runMain } from "../support/commands/run-main.ts";
 
 export type Login = ReturnType<CommandsFixture["connectionAs"]>;

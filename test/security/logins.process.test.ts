@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { createAuthority, issueCertificate } from "../../base/real/tls/authority.ts";
-import { freeFirstPort, portsOf } from "../../cli/launch/ports.ts";
 import { Admin } from "../../client/index.ts";
+import { freeFirstPort, portsOf } from "../../tools/cli/launch/ports.ts";
 import { runCluster, temporaryFolder } from "../process/running-cluster.ts";
 import { plainModule } from "./login-fixture.ts";
 

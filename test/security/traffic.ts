@@ -1,7 +1,7 @@
 // test: a producer and a consumer group that keep running while a cluster changes, and the verdict on them.
 import { expect } from "vitest";
-import { SteadyLoad } from "../../cli/failover/steady-load.ts";
 import type { ConnectionConfig } from "../../client/options/connection-options.ts";
+import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { BackgroundReader } from "../process/background-reader.ts";
 
 export class Traffic implements AsyncDisposable {

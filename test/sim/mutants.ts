@@ -18,7 +18,7 @@ const copied = [
   "cluster",
   "services",
   "client",
-  "operations",
+  "tools/operations",
   "streams",
   "connect",
   "test/sim",

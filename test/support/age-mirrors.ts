@@ -1,8 +1,8 @@
 // test: makes the last report of a stopped mirror an hour older, instead of waiting for its silence to count.
 import { realClientEnv } from "../../base/real/client-env.ts";
 import type { ConnectionConfig } from "../../client/options/connection-options.ts";
-import { connectEnd } from "../../operations/mirror/ends.ts";
-import { alterMirrors, changeOf, describeMirrors } from "../../operations/mirror/mirror-calls.ts";
+import { connectEnd } from "../../tools/operations/mirror/ends.ts";
+import { alterMirrors, changeOf, describeMirrors } from "../../tools/operations/mirror/mirror-calls.ts";
 
 export async function ageMirrors(connection: ConnectionConfig): Promise<void> {
   const calls = connectEnd(realClientEnv(), connection);

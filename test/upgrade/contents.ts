@@ -1,8 +1,8 @@
 // test: reads everything that users can see of a cluster's data: topics with settings and records, groups
 // with committed offsets, broker settings, and ACLs, users and quotas. It also has the brokers' settings.
 import { freePort } from "../../base/real/free-ports.ts";
-import type { BrokerEntry } from "../../cli/launch/cluster-folder.ts";
 import { type Acl, Admin, Consumer, type Quota, type UserDescription } from "../../client/index.ts";
+import type { BrokerEntry } from "../../tools/cli/launch/cluster-folder.ts";
 
 export interface StoredRecord {
   readonly partition: number;

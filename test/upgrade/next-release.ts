@@ -15,8 +15,8 @@ const copied = [
   "services",
   "registry",
   "client",
-  "operations",
-  "cli",
+  "tools/operations",
+  "tools/cli",
   "bin",
   "package.json",
 ];

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { realCodecs } from "../../../base/real/codecs.ts";
 import type { Producer } from "../../../client/index.ts";
-import { type BrokerWire, openSocket } from "../../../operations/canary/wire.ts";
 import { readBatches } from "../../../proto/batch/read.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import { encodeRequest } from "../../../proto/kafka/frames.ts";
+import { type BrokerWire, openSocket } from "../../../tools/operations/canary/wire.ts";
 
 export class NumberedTopic {
   readonly name: string;

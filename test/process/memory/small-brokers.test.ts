@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { type Admin, Consumer, Producer } from "../../../client/index.ts";
-import { BrokerWire } from "../../../operations/canary/wire.ts";
+import { BrokerWire } from "../../../tools/operations/canary/wire.ts";
 import { skipWhen } from "../../parts/missing.ts";
 import { until } from "../../support/until.ts";
 import { allInSync, inSync, type RunningCluster, runCluster, temporaryFolder } from "../running-cluster.ts";

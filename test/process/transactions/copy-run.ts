@@ -2,8 +2,8 @@
 // of committed records reads along.
 
 import { readFileSync } from "node:fs";
-import { type Seen, type Verification, verify } from "../../../cli/failover/verify-records.ts";
 import { type ConsumerRecord, Producer } from "../../../client/index.ts";
+import { type Seen, type Verification, verify } from "../../../tools/cli/failover/verify-records.ts";
 import { until } from "../../support/until.ts";
 import { createTopic, type RunningCluster } from "../running-cluster.ts";
 import { type CommittedReader, readAlong, readWhole } from "./committed-reader.ts";

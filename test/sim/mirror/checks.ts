@@ -2,7 +2,7 @@
 import type { MetadataImage } from "../../../cluster/metadata/image.ts";
 import { offsetsTopic, transactionsTopic } from "../../../cluster/metadata/internal-topics.ts";
 import type { Partition } from "../../../cluster/replication/partition.ts";
-import type { SavedRecord } from "../../../operations/mirror/recover.ts";
+import type { SavedRecord } from "../../../tools/operations/mirror/recover.ts";
 import type { CheckCounts, Invariant } from "../invariants.ts";
 import type { SimNode } from "../sim-node.ts";
 import {

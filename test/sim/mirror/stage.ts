@@ -7,10 +7,10 @@ import type { VirtualNode } from "../../../base/virtual/node.ts";
 import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import type { TraceLine } from "../../../base/virtual/trace.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../../base/virtual/world.ts";
-import { connectEnd, type MirrorEnds } from "../../../operations/mirror/ends.ts";
-import { Mirror } from "../../../operations/mirror/mirror.ts";
-import { everything } from "../../../operations/mirror/selection.ts";
 import { whyNotCopied } from "../../../services/config/topic-settings.ts";
+import { connectEnd, type MirrorEnds } from "../../../tools/operations/mirror/ends.ts";
+import { Mirror } from "../../../tools/operations/mirror/mirror.ts";
+import { everything } from "../../../tools/operations/mirror/selection.ts";
 import { Violation } from "../invariants.ts";
 import { type Direction, Site } from "./site.ts";
 

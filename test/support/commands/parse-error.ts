@@ -1,5 +1,5 @@
 // test: the error with which a command rejects its arguments.
-import { commandTree } from "../../../cli/main.ts";
+import { commandTree } from "../../../tools/cli/main.ts";
 
 /** Null if the command succeeds. Prints nothing. */
 export async function parseError(command: string, ...args: string[]): Promise<unknown> {

@@ -1,6 +1,6 @@
 // test: runs a command in this process; returns its output and its exit code. Only one can run at a time.
 import { Readable } from "node:stream";
-import { main } from "../../../cli/main.ts";
+import { main } from "../../../tools/cli/main.ts";
 
 export interface MainEnd {
   readonly code: number;

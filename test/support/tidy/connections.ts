@@ -15,21 +15,21 @@ export const connectTimeouts: Readonly<Record<string, string>> = {
   "base/real/http-tls.ts": "socket.destroy(new Error(late)), handshakeMs)",
   "base/real/network.ts": "}, timeoutMs)",
   "base/real/tls/connect.ts": "}, timeoutMs)",
-  "cli/launch/broker-process.ts": "AbortSignal.timeout(requestTimeoutMs)",
-  "cli/security/security-check.ts": "socket.setTimeout(handshakeMs",
+  "tools/cli/launch/broker-process.ts": "AbortSignal.timeout(requestTimeoutMs)",
+  "tools/cli/security/security-check.ts": "socket.setTimeout(handshakeMs",
   "connect/connectors/jdbc/mysql-database.ts": "connectTimeout: address.connectTimeoutMs",
   "connect/connectors/jdbc/postgres-database.ts": "connectionTimeoutMillis: defaultConnectTimeoutMs",
   "connect/connectors/storage/s3-client.ts": "connectionTimeout: 10_000, socketTimeout:",
   "connect/connectors/storage/web-hdfs.ts": "timeout: idleTimeoutMs",
   "connect/worker.ts": "socket.setTimeout(refusalMs",
   "client/kafkajs/link/sockets.ts": "timeoutsOf(this.#config).socketMs",
-  "operations/canary/wire.ts": "ms`)), timeoutMs)",
+  "tools/operations/canary/wire.ts": "ms`)), timeoutMs)",
   "services/peer/channel.ts": "this.#waitedMs < connectTimeoutMs",
 };
 
 /** Tests, benchmarks of local processes, and relays that end with the connection that they serve. */
 const exempt =
-  /\.test\.ts$|^(test|examples|bench\/(ceilings|everyday|work))\/|launch\/proxied-cluster|contract\/relay/;
+  /\.test\.ts$|^(test|examples|tools\/bench\/(ceilings|everyday|work))\/|proxied-cluster|contract\/relay/;
 
 export function opensConnections({ path, text }: SourceFile): boolean {
   return !exempt.test(path) && patterns.some((pattern) => pattern.test(text));

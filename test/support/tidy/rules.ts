@@ -5,9 +5,9 @@ export const sizes = { fileLines: 600, functionLines: 100, lineLength: 110 };
 
 /** The simulation does not run these folders, so their files have no kind and may use anything. */
 export const unsimulated = [
-  "cli/",
-  "console/",
-  "bench/",
+  "tools/cli/",
+  "tools/console/",
+  "tools/bench/",
   "scripts/",
   "client/kafkajs/",
   "client/otel/",
@@ -40,34 +40,34 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "client/kafkajs": ["client", "proto", "base"],
   "client/otel": ["client", "proto", "base"],
   // What the command line and the console share.
-  operations: ["client", "proto", "base"],
+  "tools/operations": ["client", "proto", "base"],
   streams: ["client", "registry", "proto", "base"],
   connect: ["client", "registry", "proto", "base"],
   testing: ["services", "client", "proto/security", "base"],
   "testing/testcontainers": [],
-  console: ["operations", "client", "streams", "connect", "registry", "proto", "base"],
+  "tools/console": ["tools/operations", "client", "streams", "connect", "registry", "proto", "base"],
   // From the server they may import only types; test/console/build.test.ts checks that.
-  "console/pages": ["console", "base"],
-  cli: [
-    "cli",
+  "tools/console/pages": ["tools/console", "base"],
+  "tools/cli": [
+    "tools/cli",
     "services",
     "client",
     "client/kafkajs",
-    "operations",
+    "tools/operations",
     "streams",
     "connect",
     "registry",
-    "console",
+    "tools/console",
     "proto",
     "base",
   ],
-  "cli/bench": ["cli", "bench", "operations", "base"],
-  bench: [
+  "tools/cli/bench": ["tools/cli", "tools/bench", "tools/operations", "base"],
+  "tools/bench": [
     "services",
     "client",
     "client/kafkajs",
     "client/otel",
-    "operations",
+    "tools/operations",
     "streams",
     "connect",
     "registry",
@@ -75,7 +75,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "proto",
     "base",
   ],
-  scripts: ["services", "cluster", "client", "connect", "registry", "proto", "base", "cli"],
+  scripts: ["services", "cluster", "client", "connect", "registry", "proto", "base", "tools/cli"],
   test: [
     "base",
     "proto",
@@ -84,15 +84,15 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "client",
     "client/kafkajs",
     "client/otel",
-    "operations",
+    "tools/operations",
     "streams",
     "connect",
     "registry",
     "testing",
     "testing/testcontainers",
-    "console",
-    "cli",
-    "bench",
+    "tools/console",
+    "tools/cli",
+    "tools/bench",
     "scripts",
   ],
 };
@@ -105,15 +105,15 @@ export const clientEntries: Readonly<Record<string, readonly string[]>> = {
   streams: ["client/core.ts", "client/shells.ts"],
   // The contract checks for connector authors run real clients.
   connect: ["client/core.ts", "client/shells.ts", "client/index.ts"],
-  console: ["client/core.ts", "client/shells.ts", "client/index.ts"],
+  "tools/console": ["client/core.ts", "client/shells.ts", "client/index.ts"],
 };
 
 /** Files that may use the real environment. */
 export const bindsRealEnv = [
-  "cli/",
-  "bench/",
-  "operations/canary/",
-  "console/server/",
+  "tools/cli/",
+  "tools/bench/",
+  "tools/operations/canary/",
+  "tools/console/server/",
   "client/kafkajs/link/",
   "client/kafkajs/producer/compression-codecs.ts",
   "client/otel/",

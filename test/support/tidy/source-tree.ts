@@ -27,9 +27,7 @@ export interface SourceFile {
   hasDefaultExport: boolean;
 }
 
-const folders =
-  "base,proto,cluster,services,client,streams,connect,registry," +
-  "operations,testing,console,cli,bench,scripts,test";
+const folders = "base,proto,cluster,services,client,streams,connect,registry,testing,tools,scripts,test";
 
 export function readTree(): SourceFile[] {
   const paths = globSync(`{${folders}}/**/*.{ts,tsx}`, {

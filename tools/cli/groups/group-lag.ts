@@ -1,0 +1,254 @@
+// `ottla group lag | describe`: state, members and lag of groups, once or repeatedly.
+
+import type { Command } from "commander";
+import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
+import { pause } from "../../../base/real/pause.ts";
+import { untilAborted } from "../../../base/with-timeout.ts";
+import type { Admin, GroupDescription, GroupLag, PartitionLag } from "../../../client/index.ts";
+import type { LetterCount } from "../../operations/dead-letters/backlog.ts";
+import {
+  adminAction,
+  type ConnectionFlags,
+  wholeNumber,
+  withAdmin,
+  withCluster,
+} from "../options/options.ts";
+import { print, printJson, progress, table } from "../output/print.ts";
+import { jsonText, visible } from "../output/visible.ts";
+import { deadLetterLine, deadLettersOf } from "./dead-letters.ts";
+import { groupNames, partitionNames } from "./group-arguments.ts";
+
+interface LagOptions extends ConnectionFlags {
+  watch?: number;
+}
+
+export function addGroupLagCommand(group: Command): void {
+  withCluster(group.command("lag"))
+    .argument("[group...]", "groups to show by partition (default: one line for each group)", groupNames)
+    .description("show consumer lag")
+    .option("--watch <seconds>", "repeat at this interval until Ctrl-C", wholeNumber(1, 86_400))
+    .action(adminAction(lag));
+}
+
+async function lag(admin: Admin, groups: string[], options: LagOptions): Promise<void> {
+  const { watch } = options;
+  if (watch === undefined) return show(await lookUpLags(admin, groups), groups.length > 0, options);
+  const stop = new AbortController();
+  process.once("SIGINT", () => stop.abort());
+  process.once("SIGTERM", () => stop.abort());
+  while (!stop.signal.aborted) {
+    try {
+      const found = await untilAborted(stop.signal, lookUpLags(admin, groups), () => null);
+      if (found !== null) show(found, groups.length > 0, options);
+    } catch (error) {
+      // The command continues after a transient error.
+      if (!isTransient(error)) throw error;
+      progress(`ottla: ${error.message}`);
+    }
+    await pause(watch * 1_000, stop.signal);
+  }
+}
+
+async function lookUpLags(admin: Admin, groups: readonly string[]): Promise<GroupLag[]> {
+  if (groups.length > 0) return await admin.groupLags(groups);
+  const all = await admin.listGroups();
+  const ofConsumers = all.filter(({ type, protocolType }) => {
+    const isConsumers = protocolType === "consumer" || protocolType === "";
+    return type === "share" || ((type === "classic" || type === "consumer") && isConsumers);
+  });
+  // A group can be deleted after it was listed.
+  return await admin.groupLags(
+    ofConsumers.map(({ groupId }) => groupId),
+    { skipMissing: true },
+  );
+}
+
+function show(lags: readonly GroupLag[], isByPartition: boolean, options: LagOptions): void {
+  const time = new Date().toISOString();
+  const isRepeated = options.watch !== undefined;
+  if (options.json && isRepeated) print(jsonText({ time, groups: lags }));
+  else if (options.json) printJson(lags);
+  else {
+    if (isRepeated) print(time);
+    print(isByPartition ? lags.map(partitionsText).join("\n") : lagSummary(lags));
+  }
+}
+
+function partitionsText({ groupId, group, lag: sum, partitions }: GroupLag): string {
+  const title = group === null ? `group ${visible(groupId)}` : stateLine(group);
+  return `${title}  lag ${lagText(sum, partitions)}\n${lagTable(partitions)}`;
+}
+
+function isTransient(error: unknown): error is Error {
+  return error instanceof Error && "retriable" in error && error.retriable === true;
+}
+
+interface DescribeOptions extends ConnectionFlags {
+  members?: boolean;
+  offsets?: boolean;
+  state?: boolean;
+}
+
+interface Described {
+  readonly groupId: string;
+  /** Null if the group has only committed offsets. */
+  readonly group: GroupDescription | null;
+  /** Null unless requested. */
+  readonly lag: GroupLag | null;
+  deadLetters?: readonly LetterCount[];
+}
+
+export function addGroupDescribeCommand(group: Command): void {
+  withCluster(group.command("describe"))
+    .argument("<group...>", "group ids", groupNames)
+    .description("show the state, members, assignments and lag of groups")
+    .option("--state", "show the state")
+    .option("--members", "show the members")
+    .option("--offsets", "show committed offsets and lag")
+    .action(describeGroups);
+}
+
+async function describeGroups(groups: string[], options: DescribeOptions): Promise<void> {
+  const isAll = !options.state && !options.members && !options.offsets;
+  const shows = {
+    state: isAll || options.state === true,
+    members: isAll || options.members === true,
+    offsets: isAll || options.offsets === true,
+  };
+  await withAdmin(options, async (admin) => {
+    const found = await lookUpGroups(admin, groups, shows.offsets);
+    await forEachAtOnce(found, 8, async (one) => {
+      if (one.lag === null) return;
+      one.deadLetters = await deadLettersOf(admin, options, one.lag).catch((error: Error) => {
+        progress(visible(`warning: the dead letters of ${one.groupId} cannot be counted: ${error.message}`));
+        return [];
+      });
+    });
+    if (options.json) return printJson(found.map((one) => toJson(one, shows)));
+    for (const one of found) print(toText(one, shows).join("\n"));
+  });
+}
+
+async function lookUpGroups(admin: Admin, groups: string[], wantsLag: boolean): Promise<Described[]> {
+  if (wantsLag)
+    return (await admin.groupLags(groups)).map((lag) => ({ groupId: lag.groupId, group: lag.group, lag }));
+  return (await admin.describeGroups(groups)).map((group) => ({ groupId: group.groupId, group, lag: null }));
+}
+
+interface Shows {
+  readonly state: boolean;
+  readonly members: boolean;
+  readonly offsets: boolean;
+}
+
+function toText({ groupId, group, lag, deadLetters = [] }: Described, shows: Shows): string[] {
+  const lines: string[] = [];
+  const title = group === null ? `group ${visible(groupId)}  only offsets, no members` : stateLine(group);
+  if (shows.state || shows.members !== shows.offsets) lines.push(title);
+  if (shows.members && group !== null && group.members.length > 0) lines.push(memberTable(group));
+  if (shows.offsets && lag !== null) {
+    lines.push(lag.partitions.length === 0 ? "nothing is committed or subscribed" : lagTable(lag.partitions));
+  }
+  return [...lines, ...deadLetters.map((one) => deadLetterLine(groupId, one))];
+}
+
+function toJson({ groupId, group, lag, deadLetters }: Described, shows: Shows): unknown {
+  const { members, ...state } = group ?? { groupId, state: "Dead", members: [] };
+  return {
+    ...state,
+    ...(shows.members ? { members } : {}),
+    ...(shows.offsets && lag !== null ? { lag: lag.lag, partitions: lag.partitions } : {}),
+    ...(lag?.delivery && { delivery: lag.delivery }),
+    ...(deadLetters?.length ? { deadLetters } : {}),
+  };
+}
+
+/** Negative values mean unknown: the partition has no commit or no leader. */
+const known = (value: number): number | null => (value < 0 ? null : value);
+
+export function stateLine(group: GroupDescription): string {
+  const { groupId, type, state, assignor, epoch, coordinator, members } = group;
+  const parts = [
+    `group ${visible(groupId)}`,
+    type,
+    state,
+    `coordinator ${coordinator.id} (${coordinator.host}:${coordinator.port})`,
+    ...(assignor === "" ? [] : [`assignor ${visible(assignor)}`]),
+    ...(epoch < 0 ? [] : [`epoch ${epoch}`]),
+    `${members.length} ${members.length === 1 ? "member" : "members"}`,
+  ];
+  return parts.join("  ");
+}
+
+export function memberTable({ members }: GroupDescription): string {
+  const rows = members.map((member) => [
+    member.memberId,
+    member.clientId,
+    member.host,
+    member.instanceId,
+    member.assignment === null ? null : member.assignment.length,
+    member.assignment === null ? null : partitionNames(member.assignment),
+  ]);
+  return table(["member", "client", "host", "instance", "partitions", "reads"], rows);
+}
+
+/** Lag without a commit is marked, because a consumer that started at the end has less to read. */
+function lagText(total: number, partitions: readonly PartitionLag[]): string | number {
+  if (partitions.some((one) => one.delivery && one.lag < 0))
+    return total === 0 ? "unknown" : `at least ${total}`;
+  const part = partitions.reduce((sum, one) => sum + (one.committed < 0 ? Math.max(0, one.lag) : 0), 0);
+  if (part === 0) return total;
+  return part === total ? `${total} (no commit)` : `${total} (${part} with no commit)`;
+}
+
+/** Has a column "open from" while a transaction is open: read_committed consumers wait there. */
+export function lagTable(partitions: readonly PartitionLag[]): string {
+  if (partitions[0]?.delivery) return deliveryTable(partitions);
+  const isOpen = (one: PartitionLag): boolean => one.lastStableOffset < one.logEndOffset;
+  const hasOpen = partitions.some(isOpen);
+  const rows = partitions.map((one) => [
+    one.topic,
+    one.partition,
+    known(one.committed),
+    known(one.logStartOffset),
+    known(one.logEndOffset),
+    ...(hasOpen ? [isOpen(one) ? one.lastStableOffset : null] : []),
+    one.lag < 0 ? null : lagText(one.lag, [one]),
+    one.member?.instanceId ?? one.member?.clientId ?? null,
+  ]);
+  const open = hasOpen ? ["open from"] : [];
+  return table(["topic", "partition", "committed", "log start", "log end", ...open, "lag", "read by"], rows);
+}
+
+const counts = ["waiting", "held", "failed"] as const;
+
+function deliveryTable(partitions: readonly PartitionLag[]): string {
+  const rows = partitions.map((one) => [
+    one.topic,
+    one.partition,
+    ...[one.committed, one.logEndOffset, one.lag].map(known),
+    ...counts.map((name) => one.delivery![name]),
+  ]);
+  const problems = partitions.flatMap(({ topic, partition, delivery }) =>
+    delivery!.problem ? [visible(`problem in ${topic}-${partition}: ${delivery!.problem}`)] : [],
+  );
+  return [table(["topic", "partition", "start", "log end", "lag", ...counts], rows), ...problems].join("\n");
+}
+
+export function lagSummary(lags: readonly GroupLag[]): string {
+  const shown = lags.some(({ delivery }) => delivery) ? counts : [];
+  const rows = lags.map(({ groupId, group, partitions, lag, delivery }) => [
+    groupId,
+    group?.state ?? null,
+    group?.members.length ?? 0,
+    partitions.length,
+    lagText(lag, partitions),
+    known(Math.max(delivery ? -1 : 0, ...partitions.map((one) => one.lag))),
+    ...shown.map((name) => delivery?.[name] ?? null),
+  ]);
+  const problems = lags.flatMap(({ groupId, delivery }) =>
+    delivery?.problem ? [visible(`problem in group ${groupId}, ${delivery.problem}`)] : [],
+  );
+  const head = ["group", "state", "members", "partitions", "lag", "largest lag", ...shown];
+  return [table(head, rows), ...problems].join("\n");
+}

@@ -1,0 +1,11 @@
+// The client's types that the API passes on, for the pages, which may not import the client.
+export type {
+  ConfigEntry,
+  ConfigSource,
+  GroupListing,
+  GroupMember,
+  GroupState,
+  ShareDelivery,
+} from "../../../../client/index.ts";
+export type { LetterCount } from "../../../operations/dead-letters/backlog.ts";
+export type { LagRow, PartitionLog, TotalLag } from "../../../operations/survey/lags.ts";

@@ -1,0 +1,128 @@
+// The API of the topics pages, and of the settings of topics and brokers.
+import { Hono } from "hono";
+import type { Admin, ConfigSubject } from "../../../../client/index.ts";
+import { ClusterState } from "../cluster/cluster-state.ts";
+import type { ConsoleContext } from "../context.ts";
+import { GroupState } from "../groups/group-state.ts";
+import { body, digits, list, nullable, object, oneOf, optional, query, text, whole } from "../input.ts";
+import { ProblemError, problemOf } from "../problem.ts";
+import { keyOf, shownMax, topicName } from "./names.ts";
+import { TopicOwners } from "./owners.ts";
+import { SharedClients } from "./shared-clients.ts";
+import { rowOf, TopicState } from "./topic-state.ts";
+
+const int32Max = 2 ** 31 - 1;
+const named = { name: topicName };
+/** The id makes sure that a change does not reach a newer topic of the same name. */
+const shown = { name: topicName, topicId: text(64) };
+const subject = { type: oneOf(["topic", "broker"]), name: text(249) };
+const newTopic = {
+  name: topicName,
+  partitions: optional(whole(1, int32Max)),
+  replicationFactor: optional(whole(1, 32_767)),
+  settings: list(object({ name: text(), value: text() }), 100),
+};
+const growth = { ...shown, partitions: whole(1, int32Max) };
+const deletion = {
+  ...shown,
+  partitions: list(object({ partition: whole(0, int32Max), before: whole() }), 100_000),
+};
+/** A null value reverts the setting. */
+const settingChange = { ...subject, topicId: optional(text(64)), setting: text(), value: nullable(text()) };
+
+function subjectOf({ type, name }: { type: "topic" | "broker"; name: string }): ConfigSubject {
+  return type === "topic"
+    ? { type, name: topicName(name, "name") }
+    : { type, id: digits(0, int32Max)(name, "name") };
+}
+
+async function refuseReplaced(admin: Admin, name: string, topicId: string): Promise<void> {
+  const [topic] = await admin.describeTopics([name]);
+  if (topic!.topicId === topicId) return;
+  throw new ProblemError(
+    "conflict",
+    `Topic ${name} has been deleted and created again. Nothing was changed.`,
+  );
+}
+
+async function deleteRecords(
+  admin: Admin,
+  topic: string,
+  partitions: readonly { partition: number; before: number }[],
+): Promise<void> {
+  const outcomes = await Promise.allSettled(
+    partitions.map((one) => admin.deleteRecords([{ topic, ...one }])),
+  );
+  const failures = outcomes.filter((outcome) => outcome.status === "rejected");
+  if (failures.length === 0) return;
+  const { kind, message } = problemOf(failures[0]!.reason);
+  const succeeded = outcomes.length - failures.length;
+  const done = `\nRecords were deleted in ${succeeded} of ${outcomes.length} partitions.`;
+  throw new ProblemError(kind, succeeded > 0 ? message + done : message);
+}
+
+export function topicsRoutes(context: ConsoleContext) {
+  const cluster = context.shared(ClusterState);
+  const { topics } = cluster;
+  const state = context.shared(TopicState);
+  const owners = context.shared(TopicOwners);
+  const { changer } = context.shared(SharedClients);
+  /** A change that failed may still have been made. */
+  const change = async (run: () => Promise<unknown>): Promise<object> => {
+    await run().finally(() => {
+      for (const one of [topics, state, context.shared(GroupState)]) one.outdate();
+    });
+    return {};
+  };
+  /** The change is made at this point; a broker that is slow to learn of it is not a failure. */
+  const settle = (name: string): Promise<void> =>
+    changer.waitForTopic(name, { timeoutMs: 3_000 }).catch(() => {});
+  return new Hono()
+    .get("/topics/list", async (c) => {
+      const reading = await topics.read();
+      const marked = await cluster.withAdding(await owners.mark(reading.data));
+      return c.json({ ...reading, data: marked.map(rowOf) });
+    })
+    .post("/read/topics/figures", body({ names: optional(list(topicName, shownMax)) }), async (c) =>
+      c.json(await state.figures.read(keyOf(c.req.valid("json").names))),
+    )
+    .get("/topics/one", query(named), async (c) => {
+      const reading = await state.descriptions.read(c.req.valid("query").name);
+      const [topic] = await cluster.withAdding(await owners.mark([reading.data]));
+      return c.json({ ...reading, data: { ...rowOf(topic!), layout: topic!.partitions } });
+    })
+    .get("/topics/logs", query(named), async (c) => c.json(await state.logs.read(c.req.valid("query").name)))
+    .post("/topics/create", body(newTopic), async (c) => {
+      const { name, partitions = -1, replicationFactor = -1, settings } = c.req.valid("json");
+      const configs = Object.fromEntries(settings.map((one) => [one.name, one.value]));
+      const topic = { name, partitions, replicationFactor, configs };
+      return c.json(await change(() => changer.createTopics([topic]).then(() => settle(name))));
+    })
+    .post("/topics/delete", body(shown), async (c) => {
+      const { name, topicId } = c.req.valid("json");
+      await refuseReplaced(changer, name, topicId);
+      return c.json(await change(() => changer.deleteTopicById(topicId)));
+    })
+    .post("/topics/add-partitions", body(growth), async (c) => {
+      const { name: topic, topicId, partitions } = c.req.valid("json");
+      await refuseReplaced(changer, topic, topicId);
+      return c.json(
+        await change(() => changer.createPartitions([{ topic, partitions }]).then(() => settle(topic))),
+      );
+    })
+    .post("/topics/delete-records", body(deletion), async (c) => {
+      const { name, topicId, partitions } = c.req.valid("json");
+      await refuseReplaced(changer, name, topicId);
+      return c.json(await change(() => deleteRecords(changer, name, partitions)));
+    })
+    .get("/settings/list", query(subject), async (c) =>
+      c.json(await state.settings.read(JSON.stringify(subjectOf(c.req.valid("query"))))),
+    )
+    .post("/settings/change", body(settingChange), async (c) => {
+      const { topicId, setting, value, ...owner } = c.req.valid("json");
+      const subject = subjectOf(owner);
+      if (topicId !== undefined) await refuseReplaced(changer, owner.name, topicId);
+      const edit = value === null ? { delete: [setting] } : { set: { [setting]: value } };
+      return c.json(await change(() => changer.alterConfigs([{ subject, ...edit }])));
+    });
+}

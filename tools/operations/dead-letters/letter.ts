@@ -1,0 +1,60 @@
+// core: recognizes the dead letters that a run or a broker has written for a group.
+import type { RawHeader } from "../../../client/run/failure-headers.ts";
+import type { TopicPartition } from "../../../client/topic-partition.ts";
+import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { deadLetterHeaders } from "../../../proto/share.ts";
+
+export interface Letter {
+  readonly record: ReadRecord;
+  readonly origin: TopicPartition & { readonly offset: number };
+  /** A broker's letter may lack the key, the value and the headers of its original. */
+  readonly isFromBroker: boolean;
+}
+
+export type Content = Pick<ReadRecord, "key" | "value"> & { readonly headers: readonly RawHeader[] };
+
+const brokerPrefix = deadLetterHeaders.topic.slice(0, -"topic".length);
+const runPrefix = "ottla-error-";
+/** How far a producer's clock may be ahead of a broker's; brokers accept this much by default. */
+const clockSkewMs = 3_600_000;
+
+/**
+ * Null for other groups' letters and for other records. Streams and earlier releases do not name the group,
+ * so their letters belong to every group that `mayRead` their topic.
+ */
+export function letterOf(
+  record: ReadRecord,
+  group: string,
+  mayRead: (topic: string) => boolean,
+): Letter | null {
+  for (const prefix of [brokerPrefix, runPrefix]) {
+    const [topic = "", partition = "", offset = "", owner] = ["topic", "partition", "offset", "group"].map(
+      (name) => {
+        const value = record.headers.findLast(({ key }) => key === prefix + name)?.value;
+        return value ? Buffer.from(value).toString() : undefined;
+      },
+    );
+    const isValid = /^[\w.-]{1,249}$/.test(topic) && /^\d{1,9}$/.test(partition) && /^\d{1,16}$/.test(offset);
+    if (!isValid || !(owner === undefined ? mayRead(topic) : owner === group)) continue;
+    const origin = { topic, partition: Number(partition), offset: Number(offset) };
+    return { record, origin, isFromBroker: prefix === brokerPrefix };
+  }
+  return null;
+}
+
+/**
+ * What to send back, or null if it is lost. `found` is at the origin of a broker's letter now; in a topic
+ * that was created again, that is an unrelated record.
+ */
+export function contentOf({ record, isFromBroker }: Letter, found: ReadRecord | null): Content | null {
+  const { key, value } = record;
+  if (isFromBroker && key === null && value === null)
+    return found !== null && found.timestamp <= record.timestamp + clockSkewMs ? found : null;
+  if (found !== null && isSame(found.key, key) && isSame(found.value, value)) return found;
+  const prefix = isFromBroker ? brokerPrefix : runPrefix;
+  return { key, value, headers: record.headers.filter((header) => !header.key.startsWith(prefix)) };
+}
+
+function isSame(one: Uint8Array | null, other: Uint8Array | null): boolean {
+  return one === null || other === null ? one === other : Buffer.compare(one, other) === 0;
+}

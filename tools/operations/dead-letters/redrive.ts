@@ -1,0 +1,247 @@
+// shell: sends a group's dead letters back to their topics. It reads them twice: first to find out where they
+// go and whom that would affect, which is all that a dry run does, and then to send them.
+import { messageOf } from "../../../base/message-of.ts";
+import { AdminCalls, readAdminOptions } from "../../../client/admin/admin-calls.ts";
+import { listGroups } from "../../../client/admin/group-calls.ts";
+import { hasBrokerCode } from "../../../client/errors.ts";
+import { retryHeaders } from "../../../client/run/failure-headers.ts";
+import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { someOf } from "../mirror/ends.ts";
+import { topicsOf } from "../survey/lags.ts";
+import { surveyGroups } from "../survey/survey.ts";
+import { Backlog, type ClusterAccess, type LetterOwner, type Unread } from "./backlog.ts";
+import { type Content, contentOf, type Letter } from "./letter.ts";
+import { LogReader } from "./log-reader.ts";
+import { type Outgoing, Sender } from "./sender.ts";
+
+export interface RedriveOptions {
+  readonly groupId: string;
+  /** Dead-letter topics; by default those that the group is known to have. */
+  readonly from?: readonly string[] | undefined;
+  /** Instead of the topic that each letter came from. */
+  readonly to?: string | undefined;
+  /** The most letters to send from each dead-letter topic. */
+  readonly limit?: number | undefined;
+  readonly execute: boolean;
+  /** Sends letters in spite of objections. */
+  readonly force?: boolean | undefined;
+  /** Aborting it stops after the current batch. */
+  readonly signal?: AbortSignal;
+  onWarning(text: string): void;
+}
+
+/** About one dead-letter topic. */
+export interface RedriveResult {
+  readonly from: string;
+  readonly to: string[];
+  /** Letters that can be sent. */
+  letters: number;
+  sent: number;
+  /** Letters that have no copy of their record, which is gone. */
+  lost: number;
+  /** Why letters are not sent, with the remedy. */
+  readonly problems: string[];
+}
+
+export async function redrive(access: ClusterAccess, options: RedriveOptions): Promise<RedriveResult[]> {
+  const { groupId, execute } = options;
+  const groups = await allGroups(access);
+  const owner = groups.find((one) => one.groupId === groupId) ?? { groupId, isShare: false, topics: [] };
+  using known = new Backlog(access, owner);
+  const topics = [...new Set(options.from ?? (await known.topics()))];
+  if (topics.length === 0) {
+    const reason = groups.includes(owner)
+      ? `group ${groupId} has no known`
+      : `there is no group ${groupId} with a`;
+    throw new Error(`${reason} dead-letter topic; name one with --from`);
+  }
+  await using sender = execute ? new Sender(access, groupId) : null;
+  await sender?.takeOver();
+  // Another run may have moved the bookmarks until now.
+  using backlog = new Backlog(access, owner);
+  using run = new Redrive(access, options, backlog, groups);
+  // All ends are fixed first, because a letter that fails again may turn up in another of these topics.
+  const stretches: Unread[][] = [];
+  for (const topic of topics) stretches.push(await backlog.unread(topic));
+  const results: RedriveResult[] = [];
+  for (const [at, from] of topics.entries()) {
+    const result: RedriveResult = { from, to: [], letters: 0, sent: 0, lost: 0, problems: [] };
+    results.push(result);
+    try {
+      await run.plan(stretches[at]!, result);
+      if (sender !== null && result.problems.length === 0) await run.send(sender, stretches[at]!, result);
+    } catch (error) {
+      result.problems.push(messageOf(error));
+    }
+  }
+  return results;
+}
+
+async function allGroups({ env, connection }: ClusterAccess): Promise<LetterOwner[]> {
+  const calls = new AdminCalls(env, readAdminOptions(connection));
+  try {
+    const listed = await listGroups(calls, {});
+    const found = await surveyGroups(calls, listed.map(({ groupId }) => groupId).filter(Boolean));
+    return found.map((one) => {
+      if (
+        one.offsets instanceof Error &&
+        !hasBrokerCode(one.offsets, "GROUP_AUTHORIZATION_FAILED") &&
+        !hasBrokerCode(one.offsets, "GROUP_ID_NOT_FOUND")
+      )
+        throw one.offsets;
+      return { groupId: one.groupId, isShare: one.shared !== undefined, topics: topicsOf(one) };
+    });
+  } finally {
+    calls.cluster.close();
+  }
+}
+
+class Redrive implements Disposable {
+  readonly #access: ClusterAccess;
+  readonly #options: RedriveOptions;
+  readonly #backlog: Backlog;
+  readonly #groups: readonly LetterOwner[];
+  readonly #originals: LogReader;
+  readonly #partitionCounts = new Map<string, number>();
+
+  constructor(
+    access: ClusterAccess,
+    options: RedriveOptions,
+    backlog: Backlog,
+    groups: readonly LetterOwner[],
+  ) {
+    this.#access = access;
+    this.#options = options;
+    this.#backlog = backlog;
+    this.#groups = groups;
+    this.#originals = new LogReader(access.env, access.connection, "readUncommitted");
+  }
+
+  [Symbol.dispose](): void {
+    this.#originals.close();
+  }
+
+  async plan(stretches: readonly Unread[], result: RedriveResult): Promise<void> {
+    const { to, limit, force, signal, execute, onWarning } = this.#options;
+    const origins = new Set<string>();
+    for (const unread of stretches) {
+      const name = `${unread.topic}-${unread.partition}`;
+      const { inDoubt } = unread.bookmark;
+      if (unread.isReplaced)
+        onWarning(`${name} was replaced or truncated after a redrive, so all its letters count as unsent`);
+      if (inDoubt.length > 0) {
+        const offsets = `${inDoubt.length} at offsets ${Math.min(...inDoubt)} to ${Math.max(...inDoubt)}`;
+        onWarning(`${name}: a redrive was cut short, so letters may be handled twice (${offsets})`);
+      }
+      for await (const [, letter] of this.#backlog.read(unread)) {
+        signal?.throwIfAborted();
+        if (result.letters === limit) break;
+        if (letter === null) continue;
+        if ((await this.#contentOf(letter)) !== null) {
+          result.letters++;
+          origins.add(letter.origin.topic);
+        } else if (!execute) this.#reportLost(unread, letter, result);
+      }
+    }
+    if (origins.size === 0) return;
+    result.to.push(...(to === undefined ? origins : [to]));
+    for (const { name, partitions } of await this.#access.admin.describeTopics(result.to)) {
+      this.#partitionCounts.set(name, partitions.length);
+      for (const text of await this.#objectionsTo(name, [...origins]))
+        if (force) onWarning(text);
+        else result.problems.push(`${text}. Add --force to accept that, or choose another topic with --to`);
+    }
+  }
+
+  async #objectionsTo(topic: string, origins: readonly string[]): Promise<string[]> {
+    const { groupId, to, onWarning } = this.#options;
+    const readers = this.#groups.filter(({ topics }) => topics.includes(topic)).map((one) => one.groupId);
+    // In a retry topic, the groups that also read its original skip the records of others.
+    const original = /^(.+)-retry-\d+$/.exec(topic)?.[1] ?? "";
+    const skipping = this.#groups.filter(({ topics }) => topics.includes(original)).map((one) => one.groupId);
+    const others = readers.filter((id) => id !== groupId && !skipping.includes(id));
+    const [settings] = await this.#access.admin
+      .describeConfigs([{ type: "topic", name: topic }])
+      .catch((error) => {
+        onWarning(`cannot check whether ${topic} is compacted: ${messageOf(error)}`);
+        return [];
+      });
+    const policy = settings?.configs.find(({ name }) => name === "cleanup.policy")?.value;
+    // Whoever can write a letter chooses its origin, and this command reads that with the operator's rights.
+    const own = this.#groups.find((one) => one.groupId === groupId)?.topics ?? [];
+    const foreign = to === undefined ? [] : origins.filter((origin) => !own.includes(origin));
+    return [
+      foreign.length > 0 &&
+        `${to} would get records of topics that the group does not read: ${someOf(foreign)}`,
+      others.length > 0 &&
+        `other groups read ${topic} too, and would handle these records twice: ${someOf(others)}`,
+      !readers.includes(groupId) &&
+        `group ${groupId} has no offsets or members in ${topic}, so it may miss them`,
+      policy?.includes("compact") &&
+        `${topic} is compacted, so they would replace newer records with their keys`,
+      to !== undefined &&
+        origins.length > 1 &&
+        `${to} would get the records of several topics: ${someOf(origins)}`,
+    ].filter((text) => typeof text === "string");
+  }
+
+  async send(sender: Sender, stretches: readonly Unread[], result: RedriveResult): Promise<void> {
+    const budget = { left: this.#options.limit ?? Number.POSITIVE_INFINITY };
+    let hasRefusals = false;
+    for (const unread of stretches)
+      await sender.send(unread, this.#outgoing(unread, budget, result), (offset, refusal) => {
+        if (refusal === null) return void result.sent++;
+        hasRefusals = true;
+        this.#options.onWarning(`${unread.topic}-${unread.partition}, offset ${offset}: ${refusal}`);
+      });
+    if (hasRefusals) result.problems.push("some letters were refused; the next redrive tries them again");
+    this.#options.signal?.throwIfAborted();
+  }
+
+  async *#outgoing(
+    unread: Unread,
+    budget: { left: number },
+    result: RedriveResult,
+  ): AsyncGenerator<[ReadRecord, Outgoing | null]> {
+    for await (const [record, letter] of this.#backlog.read(unread)) {
+      if (budget.left === 0 || this.#options.signal?.aborted) return;
+      const content = letter && (await this.#contentOf(letter));
+      if (content !== null) budget.left--;
+      else if (letter !== null) this.#reportLost(unread, letter, result);
+      yield [record, content && this.#addressed(letter!, content)];
+    }
+  }
+
+  #addressed({ origin, record }: Letter, { key, value, headers }: Content): Outgoing {
+    const { groupId: group, to } = this.#options;
+    const topic = to ?? origin.topic;
+    const partitions = this.#partitionCounts.get(topic);
+    if (partitions === undefined) throw new Error("the letters have changed meanwhile; run this again");
+    const outgoing = { topic, partition: origin.partition % partitions, key, value, headers };
+    if (topic === origin.topic) return outgoing;
+    // These headers make it a retry that is due, and for this group only.
+    const state = {
+      origin: { ...origin, timestamp: record.timestamp },
+      attempts: 0,
+      dueMs: 0,
+      group,
+      to: topic,
+    };
+    return {
+      ...outgoing,
+      headers: retryHeaders(headers, state, new Error("sent back from a dead-letter topic")),
+    };
+  }
+
+  async #contentOf(letter: Letter): Promise<Content | null> {
+    return contentOf(letter, letter.isFromBroker ? await this.#originals.at(letter.origin) : null);
+  }
+
+  #reportLost({ topic, partition }: Unread, { record, origin }: Letter, result: RedriveResult): void {
+    result.lost++;
+    this.#options.onWarning(
+      `${topic}-${partition}, offset ${record.offset}: the letter has no copy of its record, which is no ` +
+        `longer at offset ${origin.offset} of ${origin.topic}-${origin.partition}`,
+    );
+  }
+}

@@ -1,0 +1,29 @@
+// shell: makes topics writable as they are. It needs neither the source nor a mirror process, and is a single
+// change per topic: the partitions' leaders abort the source's open transactions by themselves.
+import { messageOf } from "../../../base/message-of.ts";
+import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
+import { isCopy, isReadOnly } from "../../../proto/mirror.ts";
+import { alterMirrors, changeOf, describeMirrors, logsInState, type Mirrors } from "./mirror-calls.ts";
+import { named } from "./selection.ts";
+
+/** Without patterns, all copies. A topic that has moved away is included only if a pattern names it. */
+export async function planFailover(calls: AdminCalls, patterns: readonly string[]): Promise<Mirrors> {
+  const mirrors = await describeMirrors(calls);
+  const isWanted = patterns.length === 0 ? isCopy : isReadOnly;
+  return {
+    ...mirrors,
+    topics: named(mirrors.topics, patterns, "mirrored").filter(({ mirror }) => isWanted(mirror)),
+  };
+}
+
+export async function failOver(calls: AdminCalls, { topics, nowMs }: Mirrors): Promise<void> {
+  // A topic that was only the source of a promotion becomes an ordinary one again.
+  const copies = topics.filter(({ mirror }) => mirror.origins.length > 0);
+  const changes = topics.map((one) =>
+    changeOf(one, { state: one.mirror.origins.length > 0 ? "FAILED_OVER" : "", sinceMs: nowMs, problem: "" }),
+  );
+  await alterMirrors(calls, changes);
+  await logsInState(calls, copies, "FAILED_OVER").catch((error) => {
+    throw new Error(`the failover is done, but not all partitions are available: ${messageOf(error)}`);
+  });
+}

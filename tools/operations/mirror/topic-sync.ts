@@ -1,0 +1,111 @@
+// shell: gives the target the topics, partitions and settings of the source. Each function returns the
+// problems of single topics, so that one topic does not hold up the others.
+import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
+import { messageOf } from "../../../base/message-of.ts";
+import { alterConfigs } from "../../../client/admin/config-calls.ts";
+import { createPartitions } from "../../../client/admin/topic-calls.ts";
+import { areDifferentTopics } from "../../../client/cluster/metadata-cache.ts";
+import type { MirrorEnds } from "./ends.ts";
+import { alterMirrors, changeOf, logsInState, type MirrorChange, tryAlterMirrors } from "./mirror-calls.ts";
+import type { Selection } from "./selection.ts";
+import { newMirror, type Survey, type SurveyedTopic } from "./survey.ts";
+import { copiedSettings, readSettings, settingChanges } from "./topic-settings.ts";
+
+const topicsAtOnce = 16;
+
+export function creationOf(
+  ends: MirrorEnds,
+  topic: SurveyedTopic,
+  survey: Survey,
+  selection: Selection,
+): MirrorChange {
+  const wanted = copiedSettings(topic.settings!, selection, ends.whyNotSetting);
+  return {
+    name: topic.name,
+    mirror: newMirror(topic, survey),
+    numPartitions: topic.source!.partitions,
+    replicationFactor: selection.replicationFactor,
+    configs: settingChanges(wanted).map(([name, value]) => ({ name, value })),
+  };
+}
+
+export function isStarting({ action }: SurveyedTopic): boolean {
+  return action === "create" || action === "adopt" || action === "return";
+}
+
+export async function startTopics(ends: MirrorEnds, survey: Survey, selection: Selection): Promise<string[]> {
+  const withAction = (action: string) => survey.topics.filter((one) => one.action === action);
+  const errors = await tryAlterMirrors(ends.target, [
+    ...withAction("create").map((one) => creationOf(ends, one, survey, selection)),
+    ...withAction("return").map((one) => {
+      // The old topic was complete when it moved, and later commits are those of groups that have stayed.
+      const { sinceMs } = one.target!.mirror!;
+      return changeOf(one.target!, { ...newMirror(one, survey), sinceMs, caughtUpMs: sinceMs });
+    }),
+  ]);
+  const problems = await forEachTopic(withAction("adopt"), (one) => adopt(ends, one, survey));
+  return [...[...errors.values()].map(messageOf), ...problems];
+}
+
+/** A producer may write after the topic was seen empty, so it is made read-only and checked again. */
+async function adopt({ target }: MirrorEnds, topic: SurveyedTopic, survey: Survey): Promise<void> {
+  const mirror = newMirror(topic, survey);
+  const sealed = { ...topic.target!, mirror: { ...mirror, state: "READ_ONLY", origins: [] } as const };
+  await alterMirrors(target, [changeOf(topic.target!, sealed.mirror)]);
+  const isEmpty = (await logsInState(target, [sealed], "READ_ONLY")).every((log) => log.logEndOffset === 0);
+  await alterMirrors(target, [changeOf(sealed, isEmpty ? mirror : { state: "" })]);
+}
+
+/** True if the topic is mirrored, and the source still has the topic that it was copied from. */
+export function isFollowed({ action, source, target }: SurveyedTopic): boolean {
+  return (
+    action === "copy" &&
+    source !== undefined &&
+    !areDifferentTopics(source.topicId, target!.mirror!.sourceTopicId)
+  );
+}
+
+export function hasGrown(topic: SurveyedTopic): boolean {
+  return isFollowed(topic) && topic.source!.partitions > topic.target!.partitions;
+}
+
+export function growTopics({ target }: MirrorEnds, topics: readonly SurveyedTopic[]): Promise<string[]> {
+  return forEachTopic(topics.filter(hasGrown), ({ name, source }) =>
+    createPartitions(target, [{ topic: name, partitions: source!.partitions }], {}),
+  );
+}
+
+export async function syncSettings(
+  ends: MirrorEnds,
+  topics: readonly SurveyedTopic[],
+  selection: Selection,
+): Promise<string[]> {
+  const followed = topics.filter(isFollowed);
+  const read = await readSettings(
+    ends.target,
+    followed.map(({ name }) => name),
+  );
+  return await forEachTopic(followed, async ({ name, settings }) => {
+    const present = read.get(name);
+    if (present instanceof Error) throw present;
+    if (settings === undefined) throw new Error("reading its settings needs DESCRIBE_CONFIGS at the source");
+    const changes = settingChanges(copiedSettings(settings, selection, ends.whyNotSetting), present);
+    if (changes.length > 0)
+      await alterConfigs(
+        ends.target,
+        [{ subject: { type: "topic", name }, set: Object.fromEntries(changes) }],
+        {},
+      );
+  });
+}
+
+async function forEachTopic(
+  topics: readonly SurveyedTopic[],
+  run: (topic: SurveyedTopic) => Promise<void>,
+): Promise<string[]> {
+  const problems: string[] = [];
+  await forEachAtOnce(topics, topicsAtOnce, (topic) =>
+    run(topic).catch((error) => void problems.push(`topic ${topic.name}: ${messageOf(error)}`)),
+  );
+  return problems.sort();
+}
