@@ -61,6 +61,15 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
     "proto",
     "base",
   ],
+  "tools/cli/demo": [
+    "tools/cli",
+    "tools/bench/load",
+    "tools/operations",
+    "client",
+    "streams",
+    "proto",
+    "base",
+  ],
   "tools/cli/bench": ["tools/cli", "tools/bench", "tools/operations", "base"],
   "tools/bench": [
     "services",

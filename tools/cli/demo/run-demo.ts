@@ -1,16 +1,16 @@
 // `ottla demo`: runs three brokers, shows a failover with real input and checks the result, then
 // measures throughput with 1 to 96 partitions. `ottla demo streams` shows an application instead.
 
-import { Admin, Producer } from "../../../client/index.ts";
+import { Admin } from "../../../client/index.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { freeFirstPort } from "../launch/ports.ts";
-import type { CommandConnection } from "../options/connection.ts";
-import { print, printJson, table } from "../output/print.ts";
+import { print, printJson } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { runFailover, Screen, type Stage } from "./failover.ts";
 import { dataFile, readSource } from "./source.ts";
 import { runStreamsDemo } from "./streams-demo.ts";
+import { measureRate, throughputTable } from "./throughput.ts";
 
 export interface DemoOptions {
   input?: string;
@@ -73,70 +73,4 @@ async function showFailover(stage: Stage, options: DemoOptions): Promise<boolean
     print(result.held ? "\nVerified: nothing lost, duplicated or out of order." : "\nVERIFICATION FAILED");
   }
   return result.held;
-}
-
-interface ThroughputRow {
-  partitions: number;
-  recordsPerSecond: number;
-  megabytesPerSecond: number;
-  failed: number;
-}
-
-const valueBytes = 1_024;
-const runMs = 3_000;
-
-async function measureRate({ cluster, admin, screen }: Stage): Promise<ThroughputRow[]> {
-  screen.title("Throughput against the number of partitions (1 KiB records, 3 replicas, acks=all, durable)");
-  const rows: ThroughputRow[] = [];
-  for (const partitions of [1, 6, 24, 96]) {
-    const topic = `throughput-${partitions}`;
-    await admin.createTopics([{ name: topic, partitions, replicationFactor: 3 }]);
-    await admin.waitForTopic(topic);
-    rows.push(await measureOne(cluster.connection, topic, partitions));
-    screen.line(`${partitions} partitions done`);
-    await admin.deleteTopics([topic]);
-  }
-  return rows;
-}
-
-async function measureOne(
-  connection: CommandConnection,
-  topic: string,
-  partitions: number,
-): Promise<ThroughputRow> {
-  const producer = new Producer({ ...connection, acks: "all", lingerMs: 5, batchBytes: 65_536 });
-  const value = Buffer.alloc(valueBytes, "x");
-  let done = 0;
-  let failed = 0;
-  let next = 0;
-  const send = (): void | Promise<void> =>
-    producer.enqueue({ topic, key: null, value, partition: next++ % partitions }, (error) => {
-      if (error) failed++;
-      else done++;
-    }) as void | Promise<void>;
-  // Writes to each partition once before the measurement.
-  for (let n = 0; n < partitions; n++) await send();
-  await producer.flush();
-  done = 0;
-  const began = performance.now();
-  while (performance.now() - began < runMs) {
-    for (let n = 0; n < 100; n++) await send();
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-  await producer.flush();
-  const seconds = (performance.now() - began) / 1_000;
-  await producer.close();
-  return {
-    partitions,
-    recordsPerSecond: Math.round(done / seconds),
-    megabytesPerSecond: Math.round((done * valueBytes) / seconds / 1e5) / 10,
-    failed,
-  };
-}
-
-function throughputTable(rows: readonly ThroughputRow[]): string {
-  return table(
-    ["partitions", "records/s", "MB/s", "failed"],
-    rows.map((row) => [row.partitions, row.recordsPerSecond, row.megabytesPerSecond, row.failed]),
-  );
 }
