@@ -2,6 +2,7 @@
 import { asBuffer } from "./as-buffer.ts";
 import { DataError } from "./data-error.ts";
 import { quoted } from "./quoted.ts";
+import { rawJSON } from "./raw-json.ts";
 
 /** The most zeros that an exponent or a change of scale may add: PostgreSQL's largest scale. */
 const paddingMax = 16_383;
@@ -9,8 +10,6 @@ const paddingMax = 16_383;
 const expandedMax = 400;
 /** Converting digits takes more than linear time. PostgreSQL's numeric has at most 147,455. */
 const digitsMax = 150_000;
-
-const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
 
 /** The number `unscaled` × 10^-`scale`. The scale may be negative. */
 export class Decimal {

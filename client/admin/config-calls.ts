@@ -1,5 +1,6 @@
 // shell: admin calls about the settings of topics, brokers and groups.
 import { compareText } from "../../base/text.ts";
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { brokerError, ClientError } from "../errors.ts";
@@ -62,7 +63,8 @@ export interface ConfigChange {
   readonly subtract?: Readonly<Record<string, string>>;
 }
 
-const resourceTypes = { topic: 2, broker: 4, allBrokers: 4, group: 32 } as const;
+const { topic, broker, group } = configResourceTypes;
+const resourceTypes = { topic, broker, allBrokers: broker, group } as const;
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
 
 /** The protocol's resource type and name, and a label for messages. */

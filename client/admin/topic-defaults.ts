@@ -1,5 +1,7 @@
 // shell: sends CreateTopics to brokers of any age. Since version 4 (KIP-464), -1 asks for the cluster's
 // number of partitions or replicas. For older brokers, the client looks these defaults up.
+
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { CreateTopicsRequest, CreateTopicsResponse } from "../../proto/kafka/generated/messages.ts";
@@ -10,7 +12,6 @@ type Topic = CreateTopicsRequest["topics"][number];
 type Counts = Pick<Topic, "numPartitions" | "replicationFactor">;
 
 const defaultsSince = 4;
-const brokerResource = 4;
 const refusals: readonly number[] = [
   ErrorCode.INVALID_PARTITIONS,
   ErrorCode.INVALID_REPLICATION_FACTOR,
@@ -61,7 +62,9 @@ async function readDefaults({ cluster }: AdminCalls): Promise<Counts> {
   const { controllerId, brokers } = cluster.cache;
   const id = (cluster.cache.broker(controllerId) ?? brokers[0])?.id ?? controllerId;
   const configurationKeys = ["num.partitions", "default.replication.factor"];
-  const resources = [{ resourceType: brokerResource, resourceName: String(id), configurationKeys }];
+  const resources = [
+    { resourceType: configResourceTypes.broker, resourceName: String(id), configurationKeys },
+  ];
   const response = await unlessUnsupported(
     cluster.toBroker(id, "control", apis.DescribeConfigs, { resources }),
   );

@@ -3,6 +3,7 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Address } from "../../base/ports/network.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { Connection, type ConnectionSettings } from "../connection/connection.ts";
@@ -59,7 +60,6 @@ export async function clusterIdAt(connection: Connection, timeoutMs?: number): P
   return (await connection.request(apis.Metadata, body, { timeoutMs })).clusterId;
 }
 
-const brokerResource = 4;
 /**
  * Matches the broker id in the error that Ottla and Apache Kafka return when asked for another broker's
  * settings.
@@ -79,7 +79,7 @@ export async function identify(
     if (clusterId !== null && found !== null && found !== clusterId)
       return { kind: "otherCluster", clusterId: found };
     const resource = {
-      resourceType: brokerResource,
+      resourceType: configResourceTypes.broker,
       resourceName: String(id),
       configurationKeys: ["node.id"],
     };

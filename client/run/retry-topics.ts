@@ -1,5 +1,7 @@
 // core: the retry and dead-letter topics of a run: their names, and which of their records are not for it.
 // Groups share retry topics, and a pattern can match both kinds.
+
+import { isTopicName } from "../../proto/topic-name.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
 import { type RawHeader, readMove } from "./failure-headers.ts";
@@ -27,8 +29,6 @@ interface Reader {
 
 /** Shows where a naming function puts the name of the topic. */
 const placeholder = "any0topic";
-const nameLengthMax = 249;
-const validName = /^[a-zA-Z0-9._-]+$/;
 
 /** Which topics a run reads, and where it writes records that fail. No two topics have the same name. */
 export class FailureTopics {
@@ -196,13 +196,7 @@ function nameOrNull(naming: (topic: string) => string, topic: string): string | 
 }
 
 function checkedName(option: string, name: unknown, original: string): string {
-  const isValid =
-    typeof name === "string" &&
-    name.length <= nameLengthMax &&
-    validName.test(name) &&
-    name !== "." &&
-    name !== "..";
-  if (isValid && name !== original) return name;
+  if (typeof name === "string" && isTopicName(name) && name !== original) return name;
   const text = `returns ${quote(name)} for ${quote(original)}; it should be another name, valid for a topic`;
   throw new ClientError("INVALID_OPTION", `${option} ${text}`);
 }

@@ -4,6 +4,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import type { ClientTls } from "../../base/ports/tls.ts";
 import { basicAuthorization } from "../../base/text.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { Cluster } from "../cluster/cluster.ts";
@@ -33,7 +34,6 @@ export interface RegistryLocation {
 }
 
 const urlSetting = "ottla.schemas.url";
-const brokerResource = 4;
 const lookupTimeoutMs = 5_000;
 /** How long to wait for the other brokers once one has advertised a URL. */
 const otherBrokersMs = 200;
@@ -173,7 +173,7 @@ function notFound(cause: Error): ClientError {
 
 async function urlsOfBroker(cluster: Cluster, id: number): Promise<string[]> {
   const resource = {
-    resourceType: brokerResource,
+    resourceType: configResourceTypes.broker,
     resourceName: String(id),
     configurationKeys: [urlSetting],
   };

@@ -1,6 +1,7 @@
 // shell: the settings of a share group that its members depend on. Brokers keep them, not clients, so the
 // options `offsetReset` and `isolation` have to be stored there before the first member joins.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";
@@ -12,7 +13,7 @@ import type { ShareSettings } from "./share-options.ts";
 
 type Values = ReadonlyMap<string, string | null>;
 
-const resourceType = 32;
+const resourceType = configResourceTypes.group;
 const resetName = "share.auto.offset.reset";
 const isolationLevels = { readCommitted: "read_committed", readUncommitted: "read_uncommitted" } as const;
 const maxAgeMs = 30_000;

@@ -1,4 +1,6 @@
 // core: integers beyond 2^53 in JSON, which `JSON.parse` rounds: finds, reads and writes them.
+
+import { rawJSON } from "../../base/raw-json.ts";
 import type { ValidationIssue } from "../errors.ts";
 import { noteChange } from "./value-changes.ts";
 
@@ -12,8 +14,6 @@ const notesBeforeSampling = 1_000;
 const sampleStep = 31;
 const rounding =
   'it is an integer beyond 2^53, which is rounded; to read it exactly, use json({ longIntegers: "bigint" })';
-
-const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
 
 const isDigit = (code: number): boolean => code >= 48 && code <= 57;
 

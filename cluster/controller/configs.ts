@@ -13,6 +13,7 @@ import { duplicatesOf } from "../../base/duplicates.ts";
 import { limits } from "../../base/limits.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { splitList } from "../../base/text.ts";
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type {
   AlterConfigsRequest,
@@ -20,7 +21,6 @@ import type {
   IncrementalAlterConfigsRequest,
   IncrementalAlterConfigsResponse,
 } from "../../proto/kafka/generated/messages.ts";
-import { resourceTypes } from "../metadata/apply.ts";
 import {
   configuredGroups,
   deadLetterTopicConfig,
@@ -97,7 +97,7 @@ export function activationRecords(image: MetadataImage, settings: ControllerSett
   if (present !== undefined && (!isConfigured || present === String(value))) return records;
   records.push({
     type: "Config",
-    resourceType: resourceTypes.broker,
+    resourceType: configResourceTypes.broker,
     resourceName: "",
     name: minIsrConfig,
     value: String(value),
@@ -258,18 +258,18 @@ class ConfigChanges {
     key: ConfigKey;
     resourceName: string;
   } {
-    if (resourceType === resourceTypes.topic) {
+    if (resourceType === configResourceTypes.topic) {
       if (!this.#image.topicIdsByName.has(resourceName))
         throw new BrokerError("UNKNOWN_TOPIC_OR_PARTITION", "the topic does not exist");
       return { scope: "topic", key: `topic:${resourceName}`, resourceName };
     }
-    if (resourceType === resourceTypes.group) {
+    if (resourceType === configResourceTypes.group) {
       requireShareGroups(this.#image);
       if (resourceName === "" || new TextEncoder().encode(resourceName).length > limits.groupIdBytesMax)
         throw new BrokerError("INVALID_REQUEST", `a group id must have 1 to ${limits.groupIdBytesMax} bytes`);
       return { scope: "group", key: `group:${resourceName}`, resourceName };
     }
-    if (resourceType !== resourceTypes.broker) {
+    if (resourceType !== configResourceTypes.broker) {
       const text = `resource type ${resourceType} has no settings; only topics, brokers and groups do`;
       throw new BrokerError("INVALID_REQUEST", text);
     }
@@ -342,8 +342,8 @@ function without(items: readonly string[], others: readonly string[]): string[] 
 
 function shownResource({ resourceType, resourceName }: Resource): string {
   const shown = resourceName.slice(0, 260);
-  if (resourceType === resourceTypes.topic) return `topic "${shown}"`;
-  if (resourceType === resourceTypes.group) return `group "${shown}"`;
-  if (resourceType !== resourceTypes.broker) return `"${shown}"`;
+  if (resourceType === configResourceTypes.topic) return `topic "${shown}"`;
+  if (resourceType === configResourceTypes.group) return `group "${shown}"`;
+  if (resourceType !== configResourceTypes.broker) return `"${shown}"`;
   return shown === "" ? "all brokers" : `broker ${shown}`;
 }

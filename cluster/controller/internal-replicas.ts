@@ -1,7 +1,7 @@
 // core: when the cluster's own topics gain replicas. A topic that was created on too few nodes grows to its
 // configured replication factor, unless an operator has chosen a lower one. reassignments.ts adds them.
 
-import { resourceTypes } from "../metadata/apply.ts";
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import {
   allPartitions,
   findTopic,
@@ -41,7 +41,7 @@ export function growthTarget(image: MetadataImage, topicName: string, settings: 
 
 /** From this record on, the topic no longer grows by itself. The value null undoes that. */
 export function factorChosenRecord(topicName: string, value: "true" | null = "true"): NewRecord {
-  const resource = { resourceType: resourceTypes.topic, resourceName: topicName };
+  const resource = { resourceType: configResourceTypes.topic, resourceName: topicName };
   return { type: "Config", ...resource, name: factorChosenMark, value };
 }
 

@@ -8,6 +8,7 @@ import { duplicatesOf } from "../../base/duplicates.ts";
 import { limits } from "../../base/limits.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type {
   CreatePartitionsRequest,
@@ -20,8 +21,8 @@ import type {
   DeleteTopicsResponse,
 } from "../../proto/kafka/generated/messages.ts";
 import { deletedNoteKey, hasMovedHere, isCopy } from "../../proto/mirror.ts";
+import { topicNameProblem } from "../../proto/topic-name.ts";
 import type { Steps } from "../machine/steps.ts";
-import { resourceTypes } from "../metadata/apply.ts";
 import { deadLetterTopicConfig, isUnstorableDefault, shareGroupsProblem } from "../metadata/group-configs.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
@@ -240,7 +241,7 @@ class TopicCreation {
     for (const { name, value } of topic.configs)
       this.records.push({
         type: "Config",
-        resourceType: resourceTypes.topic,
+        resourceType: configResourceTypes.topic,
         resourceName: topic.name,
         name,
         value,
@@ -307,18 +308,6 @@ function describedConfigs(
       isSensitive: false,
     };
   });
-}
-
-const nameLengthMax = 249;
-
-/** Why a topic cannot have this name; null if it can. */
-export function topicNameProblem(name: string): string | null {
-  if (name === "") return "it is empty";
-  if (name === "." || name === "..") return 'it must not be "." or ".."';
-  if (name.length > nameLengthMax)
-    return `it has ${name.length} characters, and can have at most ${nameLengthMax}`;
-  if (!/^[a-zA-Z0-9._-]+$/.test(name)) return "it can contain only ASCII letters, digits, '.', '_' and '-'";
-  return null;
 }
 
 /** The names of all topics, and those that would collide in metric names, where '.' becomes '_'. */

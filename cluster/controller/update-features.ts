@@ -3,10 +3,11 @@
 //
 // Sources: https://kafka.apache.org/protocol#The_Messages_UpdateFeatures, KIP-584, KIP-778; Kafka,
 // FeatureControlManager.updateFeatures
+
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import type { UpdateFeaturesRequest, UpdateFeaturesResponse } from "../../proto/kafka/generated/messages.ts";
 import { isReadOnly } from "../../proto/mirror.ts";
-import { resourceTypes } from "../metadata/apply.ts";
 import { deadLetterTopicConfig } from "../metadata/group-configs.ts";
 import { allPartitions, findTopic, isReassigning, type MetadataImage } from "../metadata/image.ts";
 import { transactionsTopic } from "../metadata/internal-topics.ts";
@@ -85,7 +86,7 @@ function* conversions(
   if (level < requiredVersion.compression || metadataVersionOf(image) >= requiredVersion.compression) return;
   const mark = {
     type: "Config",
-    resourceType: resourceTypes.topic,
+    resourceType: configResourceTypes.topic,
     name: dormantCompressionMark,
     value: "true",
   } as const;

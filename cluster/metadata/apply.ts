@@ -5,6 +5,7 @@
 // the log is wrong, so it fails an assertion.
 import { assert, unreachable } from "../../base/assert.ts";
 import { type Uuid, zeroUuid } from "../../base/uuid.ts";
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { decodedMirror, type TopicMirror } from "../../proto/mirror.ts";
 import {
   type BrokerImage,
@@ -38,9 +39,6 @@ export interface MetadataLogEntry {
   readonly envelope: RecordEnvelope;
   readonly record: MetadataRecord;
 }
-
-/** Kafka's ConfigResource types. */
-export const resourceTypes = { topic: 2, broker: 4, group: 32 } as const;
 
 /** A broker that misses more deletions than this sets the logs of the oldest aside. */
 const removedTopicsMax = 5_000;
@@ -199,9 +197,12 @@ function applyPartitionChange(draft: ImageDraft, record: PartitionChangeRecord):
 
 export function configKeyOf(record: Pick<ConfigRecord, "resourceType" | "resourceName">): ConfigKey {
   const { resourceType, resourceName } = record;
-  if (resourceType === resourceTypes.topic) return `topic:${resourceName}`;
-  if (resourceType === resourceTypes.group) return `group:${resourceName}`;
-  assert(resourceType === resourceTypes.broker, `a config has the unknown resource type ${resourceType}`);
+  if (resourceType === configResourceTypes.topic) return `topic:${resourceName}`;
+  if (resourceType === configResourceTypes.group) return `group:${resourceName}`;
+  assert(
+    resourceType === configResourceTypes.broker,
+    `a config has the unknown resource type ${resourceType}`,
+  );
   return `broker:${resourceName}`;
 }
 

@@ -2,10 +2,12 @@
 // that rebuild the image in a fixed order, so equal images have equal bytes:
 //
 //     format uvarint (1) | end int64 | epoch int32 | count uvarint | per record: length uvarint, record
+
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { BrokerError, ProtocolError } from "../../proto/errors.ts";
 import { Reader } from "../../proto/kafka/reader.ts";
 import { joinChunks, Writer } from "../../proto/kafka/writer.ts";
-import { applyRecord, applyRecords, ImageDraft, type MetadataLogEntry, resourceTypes } from "./apply.ts";
+import { applyRecord, applyRecords, ImageDraft, type MetadataLogEntry } from "./apply.ts";
 import {
   deltaBetween,
   emptyImage,
@@ -105,7 +107,8 @@ function* imageRecords(image: MetadataImage): Generator<NewRecord> {
   for (const [topicId, mirror] of sorted(image.mirrors)) yield { type: "TopicMirror", topicId, mirror };
   for (const [key, value] of sorted(image.mirrorNotes)) yield { type: "MirrorNote", key, value };
   for (const [key, values] of sorted(image.configs)) {
-    const resourceType = resourceTypes[key.slice(0, key.indexOf(":")) as keyof typeof resourceTypes];
+    const resourceType =
+      configResourceTypes[key.slice(0, key.indexOf(":")) as keyof typeof configResourceTypes];
     const resourceName = key.slice(key.indexOf(":") + 1);
     for (const [name, value] of sorted(values))
       yield { type: "Config", resourceType, resourceName, name, value };

@@ -1,6 +1,7 @@
 // core: reads a connector's configuration: the framework's settings and the connector's own options. It finds
 // every problem that can be found without contacting the external system.
 
+import { isTopicName } from "../../proto/topic-name.ts";
 import { ConfigError, DataError } from "../errors.ts";
 import { type Config, type Findings, Report, readOptions } from "../options.ts";
 import type { ConnectorType } from "./connector-types.ts";
@@ -8,7 +9,6 @@ import { frameworkTable } from "./framework-options.ts";
 import {
   type FrameworkSettings,
   isFrameworkKey,
-  isTopicName,
   readFrameworkSettings,
   topicNameRule,
 } from "./framework-settings.ts";

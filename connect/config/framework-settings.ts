@@ -1,6 +1,7 @@
 // core: reads the part of a connector's configuration that the framework acts on: tasks, error handling,
 // topics, exactly-once and clients.
 
+import { isTopicName } from "../../proto/topic-name.ts";
 import { ConfigError } from "../errors.ts";
 import { type Config, type Findings, integer, list, Report, readOptions } from "../options.ts";
 import { javaPattern } from "../transforms/java-pattern.ts";
@@ -65,10 +66,6 @@ export interface FrameworkSettings extends SinkSettings, SourceSettings {
 }
 
 export const topicNameRule = "a topic name has up to 249 letters, digits, dots, underscores and hyphens";
-
-export function isTopicName(name: string): boolean {
-  return /^(?!\.{1,2}$)[\w.-]{1,249}$/.test(name);
-}
 
 function readPattern(text: string, key: string, report: Report): TopicPattern | null {
   try {

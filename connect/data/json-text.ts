@@ -1,13 +1,11 @@
 // core: reads and writes JSON without rounding numbers.
+
+import { isRawJSON, rawJSON } from "../../base/raw-json.ts";
 import { checkDepth, Decimal, depthMax } from "./schema.ts";
 
-// TypeScript's library declares neither of these.
+// TypeScript's library does not declare the reviver's context.
 type Reviver = (key: string, value: unknown, context: { source?: string }) => unknown;
 const parseWithSource = JSON.parse as (text: string, reviver?: Reviver) => unknown;
-const { rawJSON, isRawJSON } = JSON as unknown as {
-  rawJSON(text: string): unknown;
-  isRawJSON(value: unknown): boolean;
-};
 
 /** `exactJson` makes `jsonText` and `JSON.stringify` write these digits as a number. */
 export { isRawJSON, rawJSON as exactJson };

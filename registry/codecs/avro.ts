@@ -1,5 +1,6 @@
 // shell: the codec for Avro keys and values whose schemas are kept in a registry.
 import { DataError } from "../../base/data-error.ts";
+import { rawJSON } from "../../base/raw-json.ts";
 import { ClientError, type Codec, formatProblem } from "../../client/core.ts";
 import { idPrefixBytes } from "../../proto/schemas/framing.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
@@ -14,8 +15,6 @@ import { type AvroType, decimalOf, isNamed } from "../formats/avro/schema.ts";
 import { SchemaError } from "../formats/schema-error.ts";
 import type { AvroInput, AvroLongs, AvroValue, TypedAvroSchema } from "./avro-types.ts";
 import { type PayloadWriter, type SchemaCodecOptions, schemaCodec } from "./schema-codec.ts";
-
-const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
 
 export interface AvroOptions<Longs extends AvroLongs = AvroLongs, References = readonly (string | object)[]>
   extends SchemaCodecOptions {

@@ -1,14 +1,16 @@
 // shell: requests that read and change the settings of topics, groups and brokers. The active controller
 // makes the changes; the response waits until this broker has applied them.
 
-import { configKeyOf, resourceTypes } from "../../cluster/metadata/apply.ts";
+import { configKeyOf } from "../../cluster/metadata/apply.ts";
 import { configuredGroups, shareGroupSettings } from "../../cluster/metadata/group-configs.ts";
 import { findMirror, type MetadataImage } from "../../cluster/metadata/image.ts";
 import { registryUrl } from "../../cluster/metadata/schema-registry.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
+import { configResourceTypes } from "../../proto/config-resources.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
 import { mirrorSettings } from "../../proto/mirror.ts";
+import { isTopicName } from "../../proto/topic-name.ts";
 import { configSource, dynamicNames, type SettingSynonym } from "../config/dynamic-settings.ts";
 import { schemasUrlSetting } from "../config/schema-settings.ts";
 import { type ConfigDefinition, setting, string } from "../config/setting-types.ts";
@@ -17,7 +19,7 @@ import { tlsStatusSetting } from "../config/tls-settings.ts";
 import { topicSettings } from "../config/topic-settings.ts";
 import type { BrokerDeps } from "./deps.ts";
 import { forwardToController, waitForImage } from "./forwarding.ts";
-import { expectedError, isValidTopicName, requireTopicByName } from "./lookups.ts";
+import { expectedError, requireTopicByName } from "./lookups.ts";
 
 const timeoutMs = 10_000;
 /**
@@ -25,8 +27,6 @@ const timeoutMs = 10_000;
  */
 const appliedTimeoutMs = 2_000;
 const setOperation = 0;
-const brokerLoggerResource = 8;
-const clientMetricsResource = 16;
 
 interface ChangedResource {
   readonly resourceType: number;
@@ -82,16 +82,16 @@ export function handleListConfigResources(
   { apiVersion }: RequestContext,
 ): ResponseOf<"ListConfigResources"> {
   const names = new Map<number, () => string[]>([
-    [resourceTypes.group, () => configuredGroups(image)],
-    [clientMetricsResource, () => []],
-    [brokerLoggerResource, () => []],
+    [configResourceTypes.group, () => configuredGroups(image)],
+    [configResourceTypes.clientMetrics, () => []],
+    [configResourceTypes.brokerLogger, () => []],
     [
-      resourceTypes.broker,
+      configResourceTypes.broker,
       () => [...image.brokers.values()].filter(({ fenced }) => !fenced).map(({ id }) => String(id)),
     ],
-    [resourceTypes.topic, () => [...image.topicIdsByName.keys()]],
+    [configResourceTypes.topic, () => [...image.topicIdsByName.keys()]],
   ]);
-  const requested = new Set(apiVersion === 0 ? [clientMetricsResource] : request.resourceTypes);
+  const requested = new Set(apiVersion === 0 ? [configResourceTypes.clientMetrics] : request.resourceTypes);
   const types = [...(requested.size === 0 ? names.keys() : requested)];
   if (types.some((type) => !names.has(type)))
     return { throttleTimeMs: 0, errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] };
@@ -147,9 +147,9 @@ interface Described {
 
 function configsOf(deps: BrokerDeps, resource: Resource, context: RequestContext): Described[] {
   const { resourceType: type, resourceName: name } = resource;
-  if (type === resourceTypes.topic) return [...topicConfigs(deps, name), ...mirrorConfigs(deps, name)];
-  if (type === resourceTypes.group) return groupConfigs(deps, name);
-  if (type === resourceTypes.broker)
+  if (type === configResourceTypes.topic) return [...topicConfigs(deps, name), ...mirrorConfigs(deps, name)];
+  if (type === configResourceTypes.group) return groupConfigs(deps, name);
+  if (type === configResourceTypes.broker)
     return [...brokerConfigs(deps, name), ...registryConfigs(deps, resource, context)];
   const text = `resources of type ${type} have no settings; only topics, brokers and groups do`;
   throw new BrokerError("INVALID_REQUEST", text);
@@ -175,7 +175,7 @@ function groupConfigs({ metadata: { image }, config }: BrokerDeps, groupId: stri
 }
 
 function topicConfigs(deps: BrokerDeps, topicName: string): Described[] {
-  if (!isValidTopicName(topicName)) {
+  if (!isTopicName(topicName)) {
     throw new BrokerError("INVALID_TOPIC_EXCEPTION", `"${topicName.slice(0, 300)}" is an invalid topic name`);
   }
   requireTopicByName(deps.metadata.image, topicName);

@@ -7,11 +7,11 @@
 // A batch that is held back by mistake counts as failed itself, so its retry is accepted.
 import { batch, batchHeaderBytes } from "../../proto/batch/header.ts";
 import type { CancelSignal } from "../../proto/broker-api.ts";
+import { topicNameLengthMax } from "../../proto/topic-name.ts";
 
 /** Hardly any client waits this long for the response to a request. */
 const keptMs = 300_000;
 const partitionsMax = 10_000;
-const topicNameMax = 249;
 
 export interface SentBatch {
   readonly topic: string;
@@ -23,7 +23,7 @@ export interface SentBatch {
 
 /** Null unless the records are those of an idempotent producer. */
 export function sentBatch(topic: string, partition: number, records: Uint8Array | null): SentBatch | null {
-  if (records === null || records.length < batchHeaderBytes || topic.length > topicNameMax) return null;
+  if (records === null || records.length < batchHeaderBytes || topic.length > topicNameLengthMax) return null;
   const producerId = batch.producerId(records, 0);
   if (producerId < 0) return null;
   const producerEpoch = batch.producerEpoch(records, 0);

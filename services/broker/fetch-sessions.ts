@@ -11,6 +11,7 @@ import type { Random } from "../../base/ports/random.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode, type ErrorName } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
+import { topicNameLengthMax } from "../../proto/topic-name.ts";
 
 type Request = RequestOf<"Fetch">;
 type RequestedTopics = Request["topics"];
@@ -176,7 +177,6 @@ export class FetchSessions {
 }
 
 const unreadableMax = 100;
-const topicLengthMax = 249;
 const unreadableCodes: readonly number[] = [
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.UNKNOWN_TOPIC_ID,
@@ -187,7 +187,7 @@ const unreadableCodes: readonly number[] = [
 function isWorthKeeping(results: TopicResults): boolean {
   let unreadable = 0;
   for (const { topic, partitions } of results) {
-    if (topic.length > topicLengthMax) return false;
+    if (topic.length > topicNameLengthMax) return false;
     for (const { errorCode } of partitions)
       if (errorCode !== ErrorCode.NONE && unreadableCodes.includes(errorCode)) unreadable++;
   }

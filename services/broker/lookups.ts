@@ -4,11 +4,6 @@ import { findTopic } from "../../cluster/metadata/image.ts";
 import { BrokerError, ErrorCode, type ErrorName } from "../../proto/errors.ts";
 import type { BrokerDeps, ClientPartition } from "./deps.ts";
 
-/** Letters, digits, '.', '_' and '-', at most 249 of them; not "." and not "..". */
-export function isValidTopicName(name: string): boolean {
-  return /^[a-zA-Z0-9._-]{1,249}$/.test(name) && name !== "." && name !== "..";
-}
-
 /**
  * An error of one topic or partition. It has no stack: a request may list 100,000 unknown ones, and a stack
  * takes ten times as long as the rest of the response.

@@ -28,13 +28,13 @@ import {
 } from "../../proto/kafka/apis.ts";
 import { aclOperationCodes, type ResourceType } from "../../proto/security/acl.ts";
 import { operationsByResourceType } from "../../proto/security/authorizer.ts";
+import { isTopicName } from "../../proto/topic-name.ts";
 import type { BrokerDeps } from "./deps.ts";
 import {
   brokerAddress,
   brokerAddresses,
   controllerForClients,
   isAlive,
-  isValidTopicName,
   type NodeAddress,
 } from "./lookups.ts";
 
@@ -188,9 +188,7 @@ function namesFrom(image: MetadataImage, { topics, cursor }: PartitionsRequest):
 
 function missingTopic(name: string): TopicPage {
   return {
-    errorCode: isValidTopicName(name)
-      ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-      : ErrorCode.INVALID_TOPIC_EXCEPTION,
+    errorCode: isTopicName(name) ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.INVALID_TOPIC_EXCEPTION,
     name,
     topicId: zeroUuid,
     isInternal: false,

@@ -5,6 +5,7 @@ import { isInternalTopic } from "../../cluster/metadata/internal-topics.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
+import { isTopicName } from "../../proto/topic-name.ts";
 import { dynamicText } from "../config/dynamic-settings.ts";
 import type { BrokerDeps } from "./deps.ts";
 import {
@@ -14,7 +15,6 @@ import {
   forwardToController,
   waitForImage,
 } from "./forwarding.ts";
-import { isValidTopicName } from "./lookups.ts";
 
 /**
  * How long to wait until a committed change is applied. A response at the deadline would come too late, and
@@ -248,7 +248,7 @@ export async function createMissingTopics(
 }
 
 function isMissing({ metadata }: BrokerDeps, name: string): boolean {
-  return isValidTopicName(name) && !isInternalTopic(name) && findTopic(metadata.image, name) === undefined;
+  return isTopicName(name) && !isInternalTopic(name) && findTopic(metadata.image, name) === undefined;
 }
 
 async function createTopics(

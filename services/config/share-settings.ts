@@ -1,5 +1,4 @@
 // core: the tables of the settings of share groups: those of one group, and the broker's defaults and bounds.
-import { topicNameProblem } from "../../cluster/controller/topics.ts";
 import {
   defaultShareBrokerSettings as defaults,
   groupConfigNames as names,
@@ -8,6 +7,7 @@ import {
   type ShareNumber,
   within,
 } from "../../cluster/metadata/group-configs.ts";
+import { topicNameProblem } from "../../proto/topic-name.ts";
 import {
   boolean,
   type ConfigDefinition,

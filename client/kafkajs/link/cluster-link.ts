@@ -7,6 +7,7 @@ import type { ClientEnv } from "../../../base/ports/env.ts";
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { sleep, untilAborted } from "../../../base/with-timeout.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
+import { topicNameLengthMax } from "../../../proto/topic-name.ts";
 import { Cluster } from "../../cluster/cluster.ts";
 import type { TopicInfo } from "../../cluster/metadata-cache.ts";
 import type { OnClientEvent } from "../../events.ts";
@@ -48,7 +49,6 @@ interface Session {
   readonly known: Set<string>;
 }
 
-const topicNameLengthMax = 249;
 /** As the native client's `unknownTopicMs`. Counting by `retry` could mean not at all, or forever. */
 const creationMs = 5_000;
 const creationPollMs = 100;

@@ -4,6 +4,7 @@ import type { Uuid } from "../../../base/uuid.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { RequestOf } from "../../../proto/kafka/apis.ts";
 import { closingEpoch, memberIdLengthMax, openingEpoch } from "../../../proto/share.ts";
+import { topicNameLengthMax } from "../../../proto/topic-name.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../../metadata/image.ts";
 import {
   emptyShareGroup,
@@ -212,5 +213,7 @@ function checkHeartbeat({ memberId, memberEpoch, rackId, subscribedTopicNames: n
   require(memberEpoch !== openingEpoch ||
     Boolean(names?.length), "a member must join with at least one topic");
   require((names?.length ?? 0) <= topicsMax, `a member can subscribe to at most ${topicsMax} topics`);
-  require(!names?.some(({ length }) => length > 249), "a topic name has at most 249 characters");
+  require(!names?.some(
+    ({ length }) => length > topicNameLengthMax,
+  ), "a topic name has at most 249 characters");
 }

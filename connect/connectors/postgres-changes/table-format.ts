@@ -1,5 +1,6 @@
 // The topic, key and value schemas of one table, and the conversion of its rows.
 import { setField } from "../../../base/objects.ts";
+import { topicNameLengthMax } from "../../../proto/topic-name.ts";
 import { asOptional, type Field, type Schema } from "../../data/schema.ts";
 import { ConfigError, DataError } from "../../errors.ts";
 import type { Flags } from "../../flags.ts";
@@ -82,7 +83,7 @@ export const topicNameOf = (options: FormatContext["options"], parts: readonly s
   [options["topic.prefix"], ...parts]
     .join(options["topic.delimiter"])
     .replace(/[^\w.-]/g, "_")
-    .slice(0, 249);
+    .slice(0, topicNameLengthMax);
 
 function rowOf(columns: readonly Column[], tuple: Tuple): Row {
   const row: Record<string, unknown> = {};

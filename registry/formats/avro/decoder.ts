@@ -61,11 +61,6 @@ export function payloadDecoder(writer: AvroType, reader: AvroType, form: ValueFo
   return (bytes, start = 0) => read(new AvroInput(withLength(bytes.subarray(start))), 0);
 }
 
-/** A field's default as a value. Throws DataError if it does not fit the type. */
-export function defaultValue(field: AvroField, form: ValueForm): unknown {
-  return datumReader(field.type, field.type, form)(new AvroInput(defaultBytes(field)));
-}
-
 function failing(problem: () => string): Read {
   return () => {
     throw new AvroValueError(problem());

@@ -1,12 +1,13 @@
 // shell: records in the audit log what administrative requests have changed: one event per topic, group, ACL,
 // user or quota. Passwords are never part of it, and of settings only the names.
 import type { RequestContext } from "../../../proto/broker-api.ts";
+import { configResourceTypes } from "../../../proto/config-resources.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf, ServedApiName } from "../../../proto/kafka/apis.ts";
 import { type AclFields, aclFromFields, type EntityPart } from "../../../proto/security/admin-codes.ts";
 import { modeSetting } from "../../config/authorizer-settings.ts";
 import type { Audit } from "../audit-event.ts";
-import { type ConfigResource, configResources } from "./cluster-rules.ts";
+import type { ConfigResource } from "./cluster-rules.ts";
 import { hostOf } from "./request-rights.ts";
 
 type Operation = (request: unknown, context: RequestContext) => unknown;
@@ -156,9 +157,9 @@ function alteredResources<Resource extends ConfigResource>(
 }
 
 function resourceText({ resourceType, resourceName }: ConfigResource): string {
-  if (resourceType === configResources.topic) return `topic ${resourceName}`;
-  if (resourceType === configResources.group) return `group ${resourceName}`;
-  if (resourceType !== configResources.broker) return `resource ${resourceName} of type ${resourceType}`;
+  if (resourceType === configResourceTypes.topic) return `topic ${resourceName}`;
+  if (resourceType === configResourceTypes.group) return `group ${resourceName}`;
+  if (resourceType !== configResourceTypes.broker) return `resource ${resourceName} of type ${resourceType}`;
   return resourceName === "" ? "all brokers" : `broker ${resourceName}`;
 }
 

@@ -2,6 +2,7 @@
 
 import { groupConfigNames } from "../../../cluster/metadata/group-configs.ts";
 import type { Rights } from "../../../proto/broker-api.ts";
+import { configResourceTypes } from "../../../proto/config-resources.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";
 import type { RequestOf } from "../../../proto/kafka/apis.ts";
@@ -10,9 +11,6 @@ import { operationsNotRequested } from "../../broker/metadata.ts";
 import { modeSetting } from "../../config/authorizer-settings.ts";
 import { schemasUrlSetting } from "../../config/schema-settings.ts";
 import { type CallOf, clusterDenial, onCluster, type Rules, serveAllowed } from "./rule.ts";
-
-/** The numbers of Kafka's ConfigResource.Type. All others belong to the cluster. */
-export const configResources = { topic: 2, broker: 4, group: 32 } as const;
 
 export interface ConfigResource {
   readonly resourceType: number;
@@ -56,7 +54,7 @@ export const clusterRules = {
     const { rights, image, configuredMode } = call;
     // This API also removes the settings that it does not name, which could bring back audit mode.
     const mayResetMode = ({ resourceType, resourceName }: ConfigResource): boolean =>
-      resourceType === configResources.broker &&
+      resourceType === configResourceTypes.broker &&
       resourceName === "" &&
       (configuredMode === "audit" || image.configs.get("broker:")?.has(modeSetting) === true);
     return serveAllowed(call, {
@@ -105,8 +103,8 @@ function configDenial(
   operation: "DESCRIBE_CONFIGS" | "ALTER_CONFIGS",
   { resourceType, resourceName }: ConfigResource,
 ): RequestError | null {
-  if (resourceType === configResources.topic) return rights.denial(operation, "TOPIC", resourceName);
-  if (resourceType === configResources.group) return rights.denial(operation, "GROUP", resourceName);
+  if (resourceType === configResourceTypes.topic) return rights.denial(operation, "TOPIC", resourceName);
+  if (resourceType === configResourceTypes.group) return rights.denial(operation, "GROUP", resourceName);
   return clusterDenial(rights, operation);
 }
 
@@ -115,7 +113,7 @@ function deadLetterDenial(
   rights: Rights,
   { resourceType, configs }: RequestOf<"AlterConfigs">["resources"][number],
 ): RequestError | null {
-  if (resourceType !== configResources.group) return null;
+  if (resourceType !== configResourceTypes.group) return null;
   // The controller trims the value too, and refuses a request that names a setting twice.
   const topic = configs.find(({ name }) => name === groupConfigNames.deadLetterTopic)?.value?.trim();
   return topic ? rights.denial("WRITE", "TOPIC", topic) : null;
@@ -132,7 +130,7 @@ function isProbe(resource: DescribedResource): boolean {
 type DescribedResource = RequestOf<"DescribeConfigs">["resources"][number];
 
 function requestsOnly(name: string, { resourceType, configurationKeys: keys }: DescribedResource): boolean {
-  return resourceType === configResources.broker && keys?.length === 1 && keys[0] === name;
+  return resourceType === configResourceTypes.broker && keys?.length === 1 && keys[0] === name;
 }
 
 function probeDenial({ rights, context }: CallOf<"DescribeConfigs">): RequestError | null {

@@ -5,7 +5,7 @@ import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";
 import type { ResponseOf } from "../../../proto/kafka/apis.ts";
 import { clusterResourceName } from "../../../proto/security/acl.ts";
-import { isValidTopicName } from "../../broker/lookups.ts";
+import { isTopicName } from "../../../proto/topic-name.ts";
 import { operationsNotRequested } from "../../broker/metadata.ts";
 import { clusterOperations } from "./cluster-rules.ts";
 import { type CallOf, type Rules, serveAllowed } from "./rule.ts";
@@ -73,7 +73,7 @@ function withOperations<Topic extends Pick<MetadataTopic, "name" | "topicAuthori
 function visibleCreation(rights: Rights, topic: CreatedTopic): CreatedTopic {
   const { name, errorCode } = topic;
   // The controller's message names the other topic, which may be hidden.
-  if (errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION && isValidTopicName(name))
+  if (errorCode === ErrorCode.INVALID_TOPIC_EXCEPTION && isTopicName(name))
     return { ...topic, errorMessage: `"${name}" differs from an existing topic only by '.' and '_'` };
   if (errorCode !== ErrorCode.NONE || rights.allows("DESCRIBE_CONFIGS", "TOPIC", name)) return topic;
   const topicConfigErrorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED;

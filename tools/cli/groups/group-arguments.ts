@@ -1,12 +1,12 @@
 // Groups, partitions and offsets as users name them: `orders` or `orders:0,2` on a command line, and
 // `topic,partition,offset` in the lines of a file.
 import { InputError } from "../../../base/formats/format-error.ts";
+import { topicNamePattern } from "../../../proto/topic-name.ts";
 import { type FileOffset, offsetsIn } from "../../operations/reset/offsets-file.ts";
 import type { TopicPartitions } from "../../operations/reset/plan.ts";
 import { UsageError } from "../usage-error.ts";
 
 const groupIdBytesMax = 32_767;
-const topicName = /^[a-zA-Z0-9._-]{1,249}$/;
 const partitionMax = 2 ** 31 - 1;
 
 /** Throws UsageError if the text cannot be a group id. */
@@ -28,7 +28,7 @@ export function parseTopicPartitions(
   before: readonly TopicPartitions[] | undefined,
 ): readonly TopicPartitions[] {
   const [topic, list, ...rest] = text.split(":");
-  if (!topicName.test(topic!) || rest.length > 0)
+  if (!topicNamePattern.test(topic!) || rest.length > 0)
     throw new UsageError(`${JSON.stringify(text)} is not a topic; use a form like orders or orders:0,2`);
   if (list === undefined) return [...(before ?? []), { topic: topic!, partitions: null }];
   return [

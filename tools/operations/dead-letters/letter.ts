@@ -3,6 +3,7 @@ import type { RawHeader } from "../../../client/run/failure-headers.ts";
 import type { TopicPartition } from "../../../client/topic-partition.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
 import { deadLetterHeaders } from "../../../proto/share.ts";
+import { topicNamePattern } from "../../../proto/topic-name.ts";
 
 export interface Letter {
   readonly record: ReadRecord;
@@ -34,7 +35,7 @@ export function letterOf(
         return value ? Buffer.from(value).toString() : undefined;
       },
     );
-    const isValid = /^[\w.-]{1,249}$/.test(topic) && /^\d{1,9}$/.test(partition) && /^\d{1,16}$/.test(offset);
+    const isValid = topicNamePattern.test(topic) && /^\d{1,9}$/.test(partition) && /^\d{1,16}$/.test(offset);
     if (!isValid || !(owner === undefined ? mayRead(topic) : owner === group)) continue;
     const origin = { topic, partition: Number(partition), offset: Number(offset) };
     return { record, origin, isFromBroker: prefix === brokerPrefix };

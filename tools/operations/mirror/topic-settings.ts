@@ -2,6 +2,7 @@
 import { splitList } from "../../../base/text.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { brokerError } from "../../../client/errors.ts";
+import { configResourceTypes } from "../../../proto/config-resources.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import { mirrorSettings } from "../../../proto/mirror.ts";
@@ -15,7 +16,6 @@ export interface TopicSettings {
   readonly own: ReadonlySet<string>;
 }
 
-const topicResource = 2;
 const topicSource = 1;
 const topicsPerRequest = 200;
 
@@ -25,9 +25,11 @@ export async function readSettings(
 ): Promise<Map<string, TopicSettings | Error>> {
   const found = new Map<string, TopicSettings | Error>();
   for (let at = 0; at < names.length; at += topicsPerRequest) {
-    const resources = names
-      .slice(at, at + topicsPerRequest)
-      .map((resourceName) => ({ resourceType: topicResource, resourceName, configurationKeys: null }));
+    const resources = names.slice(at, at + topicsPerRequest).map((resourceName) => ({
+      resourceType: configResourceTypes.topic,
+      resourceName,
+      configurationKeys: null,
+    }));
     const { results } = await calls.retry("describe the settings of topics", () =>
       calls.toController(apis.DescribeConfigs, { resources }),
     );

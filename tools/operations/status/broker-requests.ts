@@ -9,13 +9,13 @@ import { listOffsetsAt } from "../../../client/cluster/list-offsets.ts";
 import { type Connection, softwareName, softwareVersion } from "../../../client/connection/connection.ts";
 import { brokerError, hasClientCode } from "../../../client/errors.ts";
 import { groupByTopic, type TopicPartition } from "../../../client/topic-partition.ts";
+import { configResourceTypes } from "../../../proto/config-resources.ts";
 import { ErrorCode, errorInfo } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import { processNotePrefix } from "../../../proto/mirror.ts";
 import type { Mirrors } from "../mirror/mirror-calls.ts";
 import type { BrokerReport, LogDirState, ReportedProblem } from "./cluster-report.ts";
 
-const resourceTypes = { topic: 2, broker: 4 } as const;
 const itemsPerRequest = 500;
 const brokerSettings = [
   "leader.replication.throttled.rate",
@@ -37,7 +37,7 @@ function* inChunks<T>(items: readonly T[]): Generator<T[]> {
 
 export async function settingsOf(connection: Connection, id: number): Promise<Map<string, string>> {
   const resources = [
-    { resourceType: resourceTypes.broker, resourceName: String(id), configurationKeys: brokerSettings },
+    { resourceType: configResourceTypes.broker, resourceName: String(id), configurationKeys: brokerSettings },
   ];
   const [result] = (await connection.request(apis.DescribeConfigs, { resources })).results;
   check("DescribeConfigs", result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR);
@@ -50,7 +50,7 @@ export async function minIsrOf(
   topics: readonly string[],
 ): Promise<Map<string, number>> {
   const found = new Map<string, number>();
-  const resource = { resourceType: resourceTypes.topic, configurationKeys: ["min.insync.replicas"] };
+  const resource = { resourceType: configResourceTypes.topic, configurationKeys: ["min.insync.replicas"] };
   for (const names of inChunks(topics)) {
     const resources = names.map((resourceName) => ({ ...resource, resourceName }));
     for (const { resourceName, configs } of (await connection.request(apis.DescribeConfigs, { resources }))

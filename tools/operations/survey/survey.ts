@@ -16,6 +16,7 @@ import { tryListOffsets } from "../../../client/admin/group-offsets.ts";
 import { tryListShareOffsets } from "../../../client/admin/share-offsets.ts";
 import { listOffsetsAt } from "../../../client/cluster/list-offsets.ts";
 import { asError, brokerError, ClientError } from "../../../client/errors.ts";
+import { configResourceTypes } from "../../../proto/config-resources.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import type { GroupFacts, PartitionLog, TopicLogs } from "./lags.ts";
@@ -202,7 +203,7 @@ export class Survey {
   async topicSetting(names: readonly string[], setting: string): Promise<Map<string, string | null>> {
     if (names.length === 0) return new Map();
     const resources = names.map((resourceName) => ({
-      resourceType: topicResource,
+      resourceType: configResourceTypes.topic,
       resourceName,
       configurationKeys: [setting],
     }));
@@ -214,5 +215,3 @@ export class Survey {
     );
   }
 }
-
-const topicResource = 2;

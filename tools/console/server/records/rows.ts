@@ -2,6 +2,7 @@
 import { asBuffer } from "../../../../base/as-buffer.ts";
 import { problemIn } from "../../../../base/formats/decoders.ts";
 import type { ReadRecord } from "../../../../proto/batch/read.ts";
+import { topicNamePattern } from "../../../../proto/topic-name.ts";
 import type { Decoded } from "../../../../registry/tools/record-decoder.ts";
 import type { LogRecord } from "../../../operations/records/topic-log.ts";
 import { ProblemError } from "../problem.ts";
@@ -103,7 +104,7 @@ function originOf({ headers }: ReadRecord): Origin | null {
   const topic = textOf("topic");
   const partition = textOf("partition");
   // A result that Streams has derived has no offset, and names a store instead of a topic.
-  if (!/^[\w.-]{1,249}$/.test(topic) || textOf("offset") === "-1") return null;
+  if (!topicNamePattern.test(topic) || textOf("offset") === "-1") return null;
   return { topic, partition: /^\d{1,9}$/.test(partition) ? Number(partition) : null };
 }
 
