@@ -84,11 +84,11 @@ describe("cleaning in a thread", () => {
 
   it("keeps to its rate", { timeout: 30_000 }, async () => {
     const { directory, log } = await fixture();
-    executor.setRate(4 * log.sizeBytes);
+    executor.setRate(4 * (log.sizeBytes - log.segments.at(-1)!.size));
     const began = performance.now();
     await cleanLog(log, { executor, policy, mapBytes: 1e6, secret });
-    // The pass reads all of it three times.
-    expect(performance.now() - began).toBeGreaterThan(500);
+    // The pass reads the sealed segments at least twice, which takes 500 ms less a burst of 100 ms.
+    expect(performance.now() - began).toBeGreaterThan(390);
     await directory.close();
   });
 
