@@ -23,12 +23,12 @@ COPY . .
 ARG CONNECTORS="pg@8 mysql2@3 @aws-sdk/client-s3@3 hyparquet-writer@0.17"
 RUN [ "$PACKAGE" = context ] || { npm run build && npm pkg delete devDependencies \
  && npm install --no-save --ignore-scripts --no-audit --no-fund $CONNECTORS; }
-# Type declarations, source maps and binaries for other platforms make up a third of the size.
-RUN find dist node_modules -type f \( -name '*.map' -o -name '*.d.ts' -o -name '*.d.mts' -o -name '*.d.cts' \
-      -o -name '*.md' \) -delete \
+# Type declarations, the dependencies' source maps and binaries for other platforms make up a third of the size.
+RUN find dist node_modules -type f \( -path 'node_modules/*.map' -o -name '*.d.ts' -o -name '*.d.mts' \
+      -o -name '*.d.cts' -o -name '*.md' \) -delete \
  && find node_modules -path '*/prebuilds/*' -type d ! -name "linux-$(node -p process.arch)*" -prune \
       -exec rm -r {} + \
- && rm -rf dist/testing dist/testcontainers dist/cjs/test*
+ && rm -rf dist/testing dist/testcontainers dist/cjs/test* dist/cjs/*.map
 
 # ---- The image ----
 FROM ${BASE_IMAGE} AS ottla

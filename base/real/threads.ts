@@ -7,7 +7,8 @@ const stackSizeMb = 1.2;
 export const realThreads: Threads = {
   start<Request, Response>(main: URL): Thread<Request, Response> {
     const { Worker } = process.getBuiltinModule("node:worker_threads");
-    const worker = new Worker(main, { execArgv: [], resourceLimits: { stackSizeMb } });
+    const execArgv = process.sourceMapsEnabled ? ["--enable-source-maps"] : [];
+    const worker = new Worker(main, { execArgv, resourceLimits: { stackSizeMb } });
     let pending: PromiseWithResolvers<Response> | null = null;
     let failure: Error | null = null;
     const fail = (error: Error): void => {

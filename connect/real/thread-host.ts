@@ -74,7 +74,8 @@ export class ThreadHost implements TaskHost {
     const usesTokenProvider = provide !== undefined;
     const copied = usesTokenProvider ? { ...connection, sasl: null } : connection;
     const workerData: ThreadData = { spec, worker, connection: copied, usesTokenProvider, isPaused };
-    const thread = new Worker(threadMain, { workerData, execArgv: [] });
+    const execArgv = process.sourceMapsEnabled ? ["--enable-source-maps"] : [];
+    const thread = new Worker(threadMain, { workerData, execArgv });
     const send = (message: ToThread): void => thread.postMessage(message);
     const loadToken = async (): Promise<OAuthBearerToken> => {
       const { value, extensions } = await provide!();

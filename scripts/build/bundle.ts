@@ -3,6 +3,7 @@
 import { isBuiltin } from "node:module";
 import { join, posix, relative, sep } from "node:path";
 import { type ChunkingContext, type OutputOptions, type Plugin, rolldown } from "rolldown";
+import { lineMaps } from "./source-maps.ts";
 import { builtinsAtRunTime, bundledImports, loaders } from "./vendor.ts";
 
 export const root: string = join(import.meta.dirname, "../..");
@@ -42,12 +43,14 @@ const mirroredPaths: Plugin = {
     filter: { id: /\.ts$/, code: "import.meta.url" },
     handler(code, id) {
       const path = slashed(relative(root, id)).replace(/\.ts$/, ".js");
-      return code.replaceAll("import.meta.url", `new URL("${distMark}/${path}", import.meta.url).href`);
+      const url = `new URL("${distMark}/${path}", import.meta.url).href`;
+      // No line moves, so the source map stays valid.
+      return { code: code.replaceAll("import.meta.url", url), map: null };
     },
   },
   renderChunk(code, { fileName }) {
     const dist = posix.relative(posix.dirname(fileName), ".") || ".";
-    return code.replaceAll(`${distMark}/`, `${dist}/`);
+    return { code: code.replaceAll(`${distMark}/`, `${dist}/`), map: null };
   },
 };
 
@@ -90,7 +93,7 @@ export async function bundle(graph: Graph): Promise<string[]> {
     external: (id, importer) =>
       isBuiltin(id) ||
       (importer !== undefined && isOwn(importer) && /^[^./]/.test(id) && !included.includes(id)),
-    plugins: [builtinsAtRunTime, mirroredPaths],
+    plugins: [builtinsAtRunTime, mirroredPaths, lineMaps],
   });
   const extension = format === "esm" ? "js" : "cjs";
   const options: OutputOptions = {
@@ -99,6 +102,12 @@ export async function bundle(graph: Graph): Promise<string[]> {
     banner: graph.versionCheck,
     entryFileNames: `[name].${extension}`,
     chunkFileNames: ({ name }) => `${chunks}/${name.split("_")[0]}-[hash].${extension}`,
+    sourcemap: true,
+    // A trace shows the path in the repository below the package's folder, such as ottla/client/errors.ts.
+    sourcemapPathTransform: (source, map) => {
+      const inRepository = relative(root, join(map, "..", source)).replace(/^.*?(?=node_modules)/, "");
+      return slashed(relative(join(map, ".."), join(dist, "..", inRepository)));
+    },
     // Editors read the JSDoc from the declarations.
     comments: { jsdoc: false },
     codeSplitting: quickToLoad === undefined || {

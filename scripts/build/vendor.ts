@@ -37,10 +37,12 @@ export const builtinsAtRunTime: Plugin = {
   name: "builtins at run time",
   transform: {
     filter: { id: /node_modules/, code: "require(" },
-    handler: (code) =>
-      code.replace(/(?<![.\w])require\(["']([\w:/]+)["']\)/g, (call, name) =>
+    handler: (code) => ({
+      code: code.replace(/(?<![.\w])require\(["']([\w:/]+)["']\)/g, (call, name) =>
         isBuiltin(name) ? `globalThis.process.getBuiltinModule("${name}")` : call,
       ),
+      map: null,
+    }),
   },
 };
 

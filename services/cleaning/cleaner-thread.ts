@@ -85,7 +85,8 @@ export class CleanerThread implements CleaningExecutor {
     if (this.#idleTimer !== null) clearTimeout(this.#idleTimer);
     this.#idleTimer = null;
     if (this.#thread !== null) return this.#thread;
-    const thread = new Worker(threadMain, { execArgv: [], resourceLimits: { maxYoungGenerationSizeMb: 6 } });
+    const execArgv = process.sourceMapsEnabled ? ["--enable-source-maps"] : [];
+    const thread = new Worker(threadMain, { execArgv, resourceLimits: { maxYoungGenerationSizeMb: 6 } });
     this.#thread = thread;
     // The process can end while the thread still runs.
     thread.unref();

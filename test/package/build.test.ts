@@ -3,9 +3,11 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { barrels } from "../support/tidy/rules.ts";
 import { readTree } from "../support/tidy/source-tree.ts";
 import { inferredMessage } from "./client-programs.ts";
 import { InstalledProject, must, type PackageFolder, pack, root } from "./installed-project.ts";
+import { lineAtTopOf, tracesOfBadOption } from "./stack-traces.ts";
 
 let packed: PackageFolder;
 
@@ -65,16 +67,31 @@ it("runs its command from a folder whose name is special in a URL", () => {
   expect(must(process.execPath, ["package/bin/ottla.mjs", "--version"], folder)).toMatch(/^\d+\.\d+/);
 });
 
+it("names source files and lines in stack traces, of the library and of the command", () => {
+  const project = new InstalledProject(packed, { name: "traces", files: {}, tools: [] });
+  for (const trace of tracesOfBadOption("ottla", project.path))
+    expect(lineAtTopOf(trace, "ottla")).toMatch(/new ClientError.* must be given/);
+  const args = ["node_modules/ottla/bin/ottla.mjs", "demo", "streams", "--input", "x"];
+  const env = { ...process.env, OTTLA_STACK: "1" };
+  const { stderr } = spawnSync(process.execPath, args, { cwd: project.path, env, encoding: "utf8" });
+  expect(lineAtTopOf(stderr, "ottla")).toContain("new UsageError(");
+});
+
 it("has the changelog, and every source file that is started by its path instead of imported", () => {
   const tree = readTree();
   const imported = new Set(tree.flatMap(({ imports }) => imports));
   const programs = tree
     .map(({ path }) => path)
     .filter(
-      (path) => !imported.has(path) && !/^(test|scripts|console\/pages)\/|\.(test|config)\.ts$/.test(path),
+      (path) =>
+        !imported.has(path) && !/^(test|scripts|tools\/console\/pages)\/|\.(test|config)\.ts$/.test(path),
     )
+    .filter((path) => !barrels.includes(path))
     .map((path) => `dist/${path.replace(/\.ts$/, ".js")}`);
   expect(programs).toContain("dist/connect/real/thread-main.js");
   const files = must("tar", ["-tzf", packed.tarball], root).split("\n");
-  expect([...programs, "CHANGELOG.md"].filter((file) => !files.includes(`package/${file}`))).toEqual([]);
+  const released = ["dist/cli/main.js", "dist/bench/kafka/up.sh"];
+  expect(
+    [...programs, ...released, "CHANGELOG.md"].filter((file) => !files.includes(`package/${file}`)),
+  ).toEqual([]);
 });

@@ -18,6 +18,7 @@ import {
   root,
 } from "./installed-project.ts";
 import { everyDeclaredName, everyImportForm, exchangePrograms } from "./kafkajs-programs.ts";
+import { lineAtTopOf, tracesOfBadOption } from "./stack-traces.ts";
 import { switchToStandIn } from "./stand-in-project.ts";
 
 const slow = { timeout: 120_000 };
@@ -53,6 +54,11 @@ describe("the package", slow, () => {
     expect(readFileSync(join(project, "package-lock.json"), "utf8")).not.toContain("hasInstallScript");
     for (const file of ["README.md", "LICENSE", "dist/licenses.txt"])
       expect(files).toContain(join("node_modules/ottla-client", file));
+  });
+
+  it("names source files and lines in stack traces", () => {
+    for (const trace of tracesOfBadOption("ottla-client", project))
+      expect(lineAtTopOf(trace, "ottla-client")).toMatch(/new ClientError.* must be given/);
   });
 
   it("has the license of kafkajs' declarations, but no copy of kafkajs or OpenTelemetry", () => {
