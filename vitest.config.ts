@@ -1,7 +1,7 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defineConfig } from "vitest/config";
-import { parts } from "./test/parts/parts.ts";
+import { componentTests, parts } from "./test/parts/parts.ts";
 import { processTestsOfNpmTest } from "./test/parts/real-processes.ts";
 import { Progress, Recorder, SkipReporter } from "./test/parts/reporters.ts";
 import { recordVariable } from "./test/parts/results.ts";
@@ -49,17 +49,27 @@ export default defineConfig({
         },
       },
       { extends: true, test: { name: "everyday-isolated", include: isolated, experimental: native } },
+      {
+        extends: true,
+        test: { name: "components", include: [...componentTests], isolate: false, experimental: native },
+      },
       { extends: true, test: { name: "reloading", include: reloading } },
       {
         extends: true,
         test: {
           name: "parts",
           include: inParts,
-          exclude: ["**/node_modules/**", ...reloading],
+          exclude: ["**/node_modules/**", ...reloading, ...componentTests],
           experimental: native,
         },
       },
     ],
+    coverage: {
+      include: ["{base,client,cluster,connect,proto,registry,services,streams,testing,tools}/**/*.ts"],
+      exclude: ["**/*.test.ts", "**/generated/**", "client/package/**", "tools/console/pages/**"],
+      reporter: ["text-summary", "html", "lcovonly"],
+      reportOnFailure: true,
+    },
     testTimeout: 60_000,
     hookTimeout: 60_000,
     // Conditions are waited for on slow machines too.

@@ -42,12 +42,36 @@ export interface Part {
   readonly covers: readonly string[];
 }
 
+/** Tests of the same kind as those of `npm test`, which would double its time. */
+export const componentTests: readonly string[] = [
+  "base/real/{disk,http-security,reused-decompressor}.test.ts",
+  "client/{consumer/complete,group/group-faults,group/recreated-topic,run/pipeline}.test.ts",
+  "client/producer/{all-or-nothing,exactly-once}.test.ts",
+  "cluster/{log/partition-log,log/salvage/salvage,replication/replication}.test.ts",
+  "connect/connectors/{files/file,http/http}-source.test.ts",
+  "services/{cleaning/cleaner-thread,embedded/embedded-cluster,peer/channel,peer/peer}.test.ts",
+  "test/{handlers,mirror}/*.test.ts",
+  "test/broker/!(cut-off-broker).test.ts",
+  "test/{contracts/network,parts/main,security/quotas}.test.ts",
+  "test/scenarios/{raft-random,recreated-topic,virtual-raft}.test.ts",
+  "test/streams/{connection-options,deleted-input,old-ends,generated/**/*}.test.ts",
+  "testing/!(chaos|fake-timers|leftovers|rack).test.ts",
+  "tools/cli/transactions/transactions.test.ts",
+];
+
 export const parts: readonly Part[] = [
   {
     name: "everyday",
     about: "npm test: lint, types, unit tests, simulated clusters, a kill, three foreign clients",
     command: ["npm", "test"],
     needs: ["kcat", "clients"],
+    covers: [],
+  },
+  {
+    name: "components",
+    about: "the slower unit tests, and brokers, clients and mirrors together in one process",
+    files: componentTests,
+    needs: [],
     covers: [],
   },
   {

@@ -3,7 +3,7 @@
 import { withFixtures } from "./fixtures.ts";
 import { filesOf, parts } from "./parts.ts";
 
-/** The other files of `npm test` are unit tests, even if they call a program. */
+/** The other files of `npm test`, and those of `components`, are unit tests, even if they call a program. */
 export const processTestsOfNpmTest = ["test/everyday/kill.test.ts", "test/conformance/everyday.test.ts"];
 
 /** Packages and product code that start processes, or brokers on real sockets and clocks. */
@@ -22,7 +22,8 @@ const deterministic =
 
 /** True if the file, or a fixture that it imports, starts processes or real brokers. */
 export function usesRealProcesses(file: string): boolean {
-  if (![...processTestsOfNpmTest, ...filesOf(parts)].includes(file)) return false;
+  const repeatable = parts.filter(({ name }) => name !== "components");
+  if (![...processTestsOfNpmTest, ...filesOf(repeatable)].includes(file)) return false;
   return withFixtures(file, (path) => deterministic.test(path))
     .flatMap(({ imports, packages }) => [...imports, ...packages])
     .some((name) => starters.some((start) => name.startsWith(start)));

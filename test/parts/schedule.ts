@@ -7,6 +7,7 @@ import type { PartResult } from "./report.ts";
 
 export const fixedList: readonly string[] = [
   "everyday",
+  "components",
   "build",
   "demo",
   "seeds",
