@@ -3,7 +3,7 @@
 // PostgreSQL rejects the published updates and deletes of a table without a usable replica identity. Such a
 // table therefore goes into a second publication, which sends only its inserts.
 import type { Capture } from "./capture.ts";
-import { createdComment } from "./ownership.ts";
+import { createdComment } from "./ownership-rules.ts";
 import {
   fullName,
   lineageOf,
