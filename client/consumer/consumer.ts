@@ -21,6 +21,7 @@ import { ReadingCheck } from "../health/reading-check.ts";
 import { clientLog } from "../options/call-arguments.ts";
 import { whole } from "../options/read-options.ts";
 import { ConsumerRuns } from "../run/consumer-runs.ts";
+import { RetrySubscription } from "../run/retry-subscription.ts";
 import type { RunOptions } from "../run/run-options.ts";
 import { BoundTopics } from "../schemas/bound-topics.ts";
 import { closedError } from "../timers.ts";
@@ -90,6 +91,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   readonly #manual: ManualAssignment<T>;
   readonly #group: GroupSession | null;
   readonly #retriesBySeek: boolean;
+  readonly #retries: RetrySubscription;
   readonly #runs: ConsumerRuns<RecordOf<T>>;
   readonly #ranges: OpenRanges;
   readonly #schemas: BoundTopics;
@@ -125,6 +127,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     });
     const isClosed = (): boolean => this.#isClosed;
     const topicOf = (name: string): AnyTopic => topics.known(name) ?? rawTopic(name);
+    const retries = new RetrySubscription({ assigned, topicOf, group: () => this.#group });
     const { groupId } = settings;
     this[clientLog] = env.log;
     this.#readSubscribeOptions = subscribeOptionsReader(env.log, settings, options.offsetReset === undefined);
@@ -134,6 +137,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     this.#check = check;
     this.#schemas = schemas;
     this.#retriesBySeek = retriesBySeek;
+    this.#retries = retries;
     this.#assigned = assigned;
     this.#fetcher = new RecordFetchers(env, cluster, settings, check, () => assigned.notify());
     this.#manual = new ManualAssignment({ env, cluster, settings, topics, check, assigned, isClosed });
@@ -147,7 +151,8 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
             groupId,
             assigned,
             check,
-            topicOf,
+            addedTopics: retries,
+            topicOf: (name) => retries.topicOf(name),
             isolationOf,
             isInstanceIdGenerated,
             startRole: {
@@ -164,7 +169,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     this.#loopTracer = role.deferredTopicOf === undefined ? tracer : undefined;
     if (this.#group !== null) this.#group.committer.tracer = tracer;
     const group = this.#group;
-    this.#runs = new ConsumerRuns({ env, settings, assigned, ranges: this.#ranges, group, tracer });
+    this.#runs = new ConsumerRuns({ env, settings, assigned, ranges: this.#ranges, group, retries, tracer });
     cluster.health.checks.add(new ReadingCheck({ cluster, settings, assigned, runs: this.#runs }));
     if (group !== null)
       cluster.health.checks.add(new GroupCheck({ cluster, assigned, group, groupId: groupId! }));
@@ -438,7 +443,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    * Throws a `BrokerError` if a broker refuses to serve a partition or the group.
    */
   records(options: ReadOptions = {}): AsyncIterableIterator<RecordOf<T>> {
-    if (this.#runs.runner === null) this.#group?.dropRetryTopics();
+    this.#retries.iterationStarted();
     return new RecordIteration<RecordOf<T>>(
       this.#assigned.source({ signal: options.signal, findEnds: null }),
       this.#loopTracer,
@@ -450,7 +455,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    * the same: a batch counts as processed once the loop asks for the next one.
    */
   batches(options: ReadOptions = {}): AsyncIterableIterator<ConsumerBatch<T>> {
-    if (this.#runs.runner === null) this.#group?.dropRetryTopics();
+    this.#retries.iterationStarted();
     return new BatchIteration<ConsumerBatch<T>>(
       this.#assigned.source({ signal: options.signal, findEnds: null }),
       this.#loopTracer,
@@ -487,7 +492,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const settle = (ends: ReadEnds): Promise<void> => this.#group!.continueRead(ends, isStopped);
     const findEnds = async (): Promise<ReadEnds> => {
       const ends = new ReadEnds();
-      if (this.#runs.runner === null) this.#group?.dropRetryTopics();
+      this.#retries.iterationStarted();
       await this.#group?.settled(isStopped);
       await this.#manual.catchUp(isStopped);
       const readers = this.#assigned.all.map((item) => item.reader);

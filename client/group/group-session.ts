@@ -7,13 +7,11 @@ import { ErrorCode } from "../../proto/errors.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
-import type { PartitionReader } from "../consumer/partition-reader.ts";
 import type { PositionCheck } from "../consumer/position-check.ts";
 import type { ReadEnds } from "../consumer/read-ends.ts";
 import { asError, brokerError, ClientError } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import type { TopicPattern } from "../run/retry-topics.ts";
-import type { RetryTopic } from "../run/run-source.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 import { assignorsOf } from "./assignors/known-assignors.ts";
@@ -59,6 +57,15 @@ const closeTimes = {
   leaveMs: 1_000,
 } as const;
 
+/** Topics that the member reads whatever the application subscribes to: the retry topics of `run`. */
+export interface AddedTopics {
+  names(): Iterable<string>;
+  /** Whether the topic is or was one of them. It then starts at the log start if no offset is committed. */
+  has(name: string): boolean;
+  /** Called when the application has changed its subscription. */
+  subscribed(): void;
+}
+
 interface GroupSessionDeps {
   readonly env: ClientEnv;
   readonly cluster: Cluster;
@@ -66,6 +73,7 @@ interface GroupSessionDeps {
   readonly groupId: string;
   readonly assigned: AssignedPartitions;
   readonly check: PositionCheck;
+  readonly addedTopics: AddedTopics;
   readonly topicOf: (name: string) => AnyTopic;
   readonly isolationOf: (topic: string) => ConsumerSettings["isolation"];
   /** True if no other consumer will ever use its `groupInstanceId`, so it always leaves permanently. */
@@ -94,8 +102,6 @@ export class GroupSession {
   readonly committer: OffsetCommitter;
   /** Null unless the subscription is a pattern. */
   pattern: TopicPattern | null = null;
-  /** Set by a run, which recognizes retry topics that a pattern matches before it has added them. */
-  originalOf: (topic: string) => string | null = () => null;
   /** See `ClassicMembershipDeps`. Set it before subscribing. */
   beforeOwnRebalance: (() => Promise<void>) | null = null;
   /** The consumer has made its last commit. */
@@ -106,12 +112,6 @@ export class GroupSession {
   readonly #starts: StartOffsets;
   readonly #polls: PollWatch;
   readonly #events: MembershipEvents;
-  /** Retry topics of runs, and the topics whose definitions decode their records. */
-  readonly #retryTopics = new Map<string, string>();
-  /** Partitions of dropped retry topics, which are paused until the group revokes them. */
-  readonly #dropped = new WeakSet<PartitionReader>();
-  /** An assignment of these may still be on its way, and must not start at the end. */
-  readonly #droppedNames = new Set<string>();
   #subscription: Subscription | null = null;
   /** `ended` settles with `run` of the membership. */
   #membership: { readonly member: Membership; readonly ended: Promise<void> } | null = null;
@@ -133,7 +133,7 @@ export class GroupSession {
     const coordinator = new CoordinatorConnection(env, cluster, settings, groupId);
     const topics = new TopicLookup(cluster, {
       timeoutMs: settings.requestTimeoutMs,
-      retryTopics: () => this.#retryTopics.keys(),
+      retryTopics: () => deps.addedTopics.names(),
     });
     const identity = (): MemberIdentity => this.identity;
     const guard = new CommitGuard(env, cluster, settings.onEvent);
@@ -161,8 +161,7 @@ export class GroupSession {
       isMember: () => this.#membership !== null,
       onRefused: (action) => this.#membership?.member.commitRefused(action),
     });
-    const isRetryTopic = (topic: string): boolean =>
-      this.#originalOf(topic) !== null || this.#droppedNames.has(topic);
+    const isRetryTopic = (topic: string): boolean => deps.addedTopics.has(topic);
     const starts = new StartOffsets({
       ...deps.startRole,
       groupId,
@@ -195,7 +194,7 @@ export class GroupSession {
       positions: committer.positions,
       starts,
       check,
-      topicOf: (name) => this.#topicOf(name),
+      topicOf: deps.topicOf,
       isolationOf: deps.isolationOf,
       isRetryTopic,
       commit: (partitions, timeoutMs) => committer.commitProcessed(partitions, timeoutMs),
@@ -268,20 +267,6 @@ export class GroupSession {
     return this.#subscription?.kind === "names" ? this.#subscription.topics : [];
   }
 
-  #isSubscribed(name: string): boolean {
-    return this.topicNames.includes(name) || this.pattern?.(name) === true;
-  }
-
-  #originalOf(name: string): string | null {
-    return this.#retryTopics.get(name) ?? this.originalOf(name);
-  }
-
-  #topicOf(name: string): AnyTopic {
-    const original = this.#originalOf(name);
-    if (original === null) return this.#deps.topicOf(name);
-    return { ...this.#deps.topicOf(original), name };
-  }
-
   /**
    * Waits until the member has joined and has partitions, or seems to get none. Rejects with ClientError
    * TIMED_OUT if it cannot join.
@@ -327,8 +312,7 @@ export class GroupSession {
     }
     this.#subscription = subscription;
     this.pattern = patternOf(subscription);
-    for (const { reader } of this.#deps.assigned.all)
-      if (this.#isSubscribed(reader.topic) && this.#dropped.delete(reader)) reader.resume();
+    this.#deps.addedTopics.subscribed();
     this.#deps.assigned.notifyAndFetch();
     this.#starts.subscribed(subscription);
     // If the member is still leaving, `unsubscribe` rejoins once it has left.
@@ -337,48 +321,7 @@ export class GroupSession {
     else this.#membership.member.subscriptionChanged();
   }
 
-  /**
-   * Subscribes to retry topics as well, whatever the subscription. They are read from the log start when no
-   * offset is committed. Throws ClientError NOTHING_ASSIGNED.
-   */
-  addRetryTopics(topics: readonly RetryTopic[]): void {
-    if (!this.#deps.assigned.isOfGroup) {
-      throw new ClientError("NOTHING_ASSIGNED", "run: this consumer has not subscribed");
-    }
-    const isNew = topics.some(({ name }) => !this.#retryTopics.has(name));
-    for (const { name, original } of topics) this.#retryTopics.set(name, original);
-    // A pattern may have matched them before the run began.
-    for (const item of this.#deps.assigned.all) {
-      if (!topics.some(({ name }) => name === item.reader.topic)) continue;
-      item.topic = this.#topicOf(item.reader.topic);
-      if (this.#dropped.delete(item.reader)) item.reader.resume();
-    }
-    if (isNew) this.#membership?.member.subscriptionChanged();
-  }
-
-  /** Whether the topic is read only because a run has added it as a retry topic. */
-  isAddedByRun(name: string): boolean {
-    return (this.#retryTopics.has(name) || this.#droppedNames.has(name)) && !this.#isSubscribed(name);
-  }
-
-  /**
-   * Unsubscribes from an earlier run's retry topics, which the next reader would treat as ordinary topics.
-   */
-  dropRetryTopics(isKept = (_topic: RetryTopic): boolean => false): void {
-    const names = new Set<string>();
-    for (const [name, original] of this.#retryTopics)
-      if (!this.#isSubscribed(original) || !isKept({ name, original })) names.add(name);
-    if (names.size === 0) return;
-    for (const { reader } of this.#deps.assigned.all) {
-      const { topic } = reader;
-      if (!names.has(topic) || this.#isSubscribed(topic)) continue;
-      reader.pause();
-      this.#dropped.add(reader);
-    }
-    for (const name of names) {
-      this.#droppedNames.add(name);
-      this.#retryTopics.delete(name);
-    }
+  addedTopicsChanged(): void {
     this.#membership?.member.subscriptionChanged();
   }
 

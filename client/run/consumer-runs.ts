@@ -12,11 +12,12 @@ import type { TransactionOffsets } from "../group/offset-commit.ts";
 import type { TopicPartition } from "../topic-partition.ts";
 import type { ConsumerTracer } from "../tracing/consumer-tracer.ts";
 import type { CurrentCall, OffsetClaim } from "./current-call.ts";
+import type { RetrySubscription } from "./retry-subscription.ts";
 import type { TopicPattern } from "./retry-topics.ts";
 import { RunClients } from "./run-clients.ts";
 import { RunCommits } from "./run-commits.ts";
 import type { RunOptions } from "./run-options.ts";
-import type { RetryTopic, RevokedListener, RunBatch, RunSource, RunTopics } from "./run-source.ts";
+import type { RevokedListener, RunBatch, RunSource, RunTopics } from "./run-source.ts";
 import { Runner } from "./runner.ts";
 import { warnOfStrandedRetries } from "./stranded-retries.ts";
 
@@ -27,6 +28,7 @@ interface ConsumerRunsDeps {
   readonly ranges: OpenRanges;
   /** Null if the consumer has no group, and so commits nothing. */
   readonly group: GroupSession | null;
+  readonly retries: RetrySubscription;
   readonly tracer: ConsumerTracer | undefined;
 }
 
@@ -57,13 +59,13 @@ export class ConsumerRuns<R> {
   /** See `ConsumerClient.run`. */
   async run(options: RunOptions<R>): Promise<void> {
     if (this.#running !== null) throw new ClientError("ALREADY_READING", "run: another run is in progress");
-    const { env, settings, assigned, group, tracer } = this.#deps;
+    const { env, settings, assigned, group, retries, tracer } = this.#deps;
     const clients = new RunClients(env, settings);
     const source = new ConsumerRunSource<R>(this.#deps);
     const topics: RunTopics = {
       ensureTopic: clients.ensureTopic,
       makeRoom: clients.makeRoom,
-      addRetryTopics: (retryTopics) => this.#addRetryTopics(retryTopics),
+      addRetryTopics: (retryTopics) => retries.add(retryTopics),
     };
     const { producer } = clients;
     const runner = new Runner<R>(
@@ -73,9 +75,8 @@ export class ConsumerRuns<R> {
     if (group !== null) {
       const { committer } = group;
       source.commits = new RunCommits({ groupId: settings.groupId!, committer, assigned, runner });
-      group.originalOf = (topic) => runner.originalOf(topic);
-      group.dropRetryTopics((topic) => runner.isRetryTopic(topic));
     }
+    retries.runStarted(runner);
     this.#running = { runner, commits: source.commits };
     const ended = new AbortController();
     try {
@@ -88,7 +89,7 @@ export class ConsumerRuns<R> {
     } finally {
       ended.abort();
       this.#running = null;
-      if (group !== null) group.originalOf = () => null;
+      retries.runEnded();
       source.close();
       await clients.close();
     }
@@ -125,13 +126,6 @@ export class ConsumerRuns<R> {
       isRead: (topic) => group.topicNames.includes(topic) || runner.originalOf(topic) !== null,
     });
   }
-
-  #addRetryTopics(topics: readonly RetryTopic[]): void {
-    const { group } = this.#deps;
-    if (group === null)
-      throw new ClientError("NO_GROUP", "run: retryTopics: this consumer was created without a groupId");
-    group.addRetryTopics(topics);
-  }
 }
 
 /** The records of a consumer. Only what the runner reports as processed is committed. */
@@ -148,8 +142,10 @@ class ConsumerRunSource<R> implements RunSource<R> {
   }
 
   topicNames(): readonly string[] {
-    const { assigned, group } = this.#deps;
-    const names = assigned.all.map(({ reader }) => reader.topic).filter((name) => !group?.isAddedByRun(name));
+    const { assigned, group, retries } = this.#deps;
+    const names = assigned.all
+      .map(({ reader }) => reader.topic)
+      .filter((name) => !retries.isAddedByRun(name));
     return [...new Set([...(group?.topicNames ?? []), ...names])];
   }
 
