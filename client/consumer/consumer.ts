@@ -46,7 +46,7 @@ import { RecordFetchers } from "./fetchers.ts";
 import { BatchIteration, RecordIteration, type UndecodedBatch, UndecodedIteration } from "./iteration.ts";
 import { ManualAssignment } from "./manual-assignment.ts";
 import { PartitionFeed } from "./partition-feed.ts";
-import { type MayReset, PositionCheck } from "./position-check.ts";
+import { PositionCheck, type ResetRole } from "./position-check.ts";
 import { OpenRanges, RecordRange } from "./range.ts";
 import { planRange, type RangeQuery } from "./range-query.ts";
 import { ReadEnds } from "./read-ends.ts";
@@ -57,21 +57,22 @@ const graceRule = whole(0, 3_600_000, 500);
 
 /** Internal options for consumers that other parts of Ottla create. */
 interface ConsumerRole {
-  /** True if no other consumer will ever use its `groupInstanceId`. */
-  readonly isInstanceIdGenerated?: boolean;
-  /**
-   * Treat a seek to the current record as a retry, which stays in the same topic even if that was recreated.
-   */
-  readonly retriesBySeek?: boolean;
-  /** Overrides `offsetReset` per topic. */
-  readonly offsetResetOf?: (topic: string) => "earliest" | "latest";
   readonly start?: Partial<StartRole>;
-  readonly mayReset?: MayReset;
-  readonly resetsAtOnce?: boolean;
+  readonly reset?: ResetRole;
+  readonly pipeline?: PipelineRole;
   /** Overrides `isolation` per topic, for the records of partitions that the group assigns. */
   readonly isolationOf?: (topic: string) => ConsumerSettings["isolation"];
-  /** Makes the consumer return DeferredRecords for these definitions, which the caller decodes itself. */
-  readonly deferredTopicOf?: (topic: string) => AnyTopic | null;
+}
+
+/**
+ * A pipeline decodes and traces its records itself. It retries a record by seeking to it, and such a seek
+ * stays in the same topic even if that was recreated.
+ */
+interface PipelineRole {
+  /** True if no other consumer will ever use its `groupInstanceId`. */
+  readonly isInstanceIdGenerated: boolean;
+  /** The definitions for which the consumer returns DeferredRecords. */
+  readonly deferredTopicOf: (topic: string) => AnyTopic | null;
 }
 
 export class ConsumerClient<T extends AnyTopic = RawTopic>
@@ -107,13 +108,10 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
   /** Throws ClientError INVALID_OPTION. Connects at the first `assign` or `subscribe`. */
   constructor(env: ClientEnv, options: ConsumerOptions<T>, role: ConsumerRole = {}) {
     const settings = readConsumerOptions(options);
-    const { isInstanceIdGenerated = false, retriesBySeek = false } = role;
-    const { offsetResetOf, isolationOf = () => settings.isolation } = role;
+    const { pipeline, isolationOf = () => settings.isolation } = role;
     const onInvalid = options.onInvalid ?? null;
     const cluster = new Cluster(env, settings);
-    const check = new PositionCheck(env, cluster, settings, offsetResetOf);
-    check.mayReset = role.mayReset;
-    check.resetsAtOnce = role.resetsAtOnce ?? false;
+    const check = new PositionCheck(env, cluster, settings, role.reset);
     const topics = new TopicTable(options.topics ?? null);
     const schemas = new BoundTopics(env, settings);
     const assigned = new AssignedPartitions({
@@ -123,7 +121,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
       setReaders: (readers) => this.#fetcher.setReaders(readers),
       onInvalid,
       schemas,
-      deferredTopicOf: role.deferredTopicOf ?? null,
+      deferredTopicOf: pipeline?.deferredTopicOf ?? null,
     });
     const isClosed = (): boolean => this.#isClosed;
     const topicOf = (name: string): AnyTopic => topics.known(name) ?? rawTopic(name);
@@ -136,7 +134,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     this.#topics = topics;
     this.#check = check;
     this.#schemas = schemas;
-    this.#retriesBySeek = retriesBySeek;
+    this.#retriesBySeek = pipeline !== undefined;
     this.#retries = retries;
     this.#assigned = assigned;
     this.#fetcher = new RecordFetchers(env, cluster, settings, check, () => assigned.notify());
@@ -154,10 +152,10 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
             addedTopics: retries,
             topicOf: (name) => retries.topicOf(name),
             isolationOf,
-            isInstanceIdGenerated,
+            isInstanceIdGenerated: pipeline?.isInstanceIdGenerated ?? false,
             startRole: {
               isResetDefaulted: options.offsetReset === undefined,
-              writesMarks: !offsetResetOf,
+              writesMarks: true,
               addedSince: "groupStart",
               ...role.start,
             },
@@ -166,7 +164,7 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
     const client = tracedClient(settings.clientId, cluster.cache);
     const tracer = env.tracing && new ConsumerTracer(env.tracing, client, groupId);
     this.tracer = tracer;
-    this.#loopTracer = role.deferredTopicOf === undefined ? tracer : undefined;
+    this.#loopTracer = pipeline === undefined ? tracer : undefined;
     if (this.#group !== null) this.#group.committer.tracer = tracer;
     const group = this.#group;
     this.#runs = new ConsumerRuns({ env, settings, assigned, ranges: this.#ranges, group, retries, tracer });

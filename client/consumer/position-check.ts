@@ -23,32 +23,35 @@ import type { PartitionReader } from "./partition-reader.ts";
 const deposedLeaderMs = 5_000;
 
 /** Decides whether `offsetReset` applies to a position outside the log. If not, it is asked again later. */
-export type MayReset = (
+type MayReset = (
   position: { readonly topic: string; readonly partition: number; readonly offset: number },
   log: { readonly start: number; readonly end: number },
 ) => Promise<boolean>;
 
-export class PositionCheck {
-  mayReset: MayReset | undefined;
+/** How another part of Ottla changes what happens at a position outside the log. */
+export interface ResetRole {
+  /** Overrides `offsetReset` per topic. */
+  readonly offsetResetOf?: (topic: string) => ConsumerSettings["offsetReset"];
+  readonly mayReset?: MayReset;
   /**
    * Resets a position beyond the end without waiting for another leader, unless it has a leader epoch. While
    * it waits, the log can grow past an offset that was simply wrong.
    */
-  resetsAtOnce = false;
+  readonly resetsAtOnce?: boolean;
+}
+
+export class PositionCheck {
   readonly offsetResetOf: (topic: string) => ConsumerSettings["offsetReset"];
+  readonly #role: ResetRole;
   readonly #env: ClientEnv;
   readonly #cluster: Cluster;
   readonly #settings: ConsumerSettings;
   /** By topic name: the id of the last recreated topic that was reported, and its reported partitions. */
   readonly #reported = new Map<string, { topicId: string | null; partitions: Set<number> }>();
 
-  constructor(
-    env: ClientEnv,
-    cluster: Cluster,
-    settings: ConsumerSettings,
-    resetOf = (topic: string): ConsumerSettings["offsetReset"] => offsetResetOf(settings, topic),
-  ) {
-    this.offsetResetOf = resetOf;
+  constructor(env: ClientEnv, cluster: Cluster, settings: ConsumerSettings, role: ResetRole = {}) {
+    this.offsetResetOf = role.offsetResetOf ?? ((topic) => offsetResetOf(settings, topic));
+    this.#role = role;
     this.#env = env;
     this.#cluster = cluster;
     this.#settings = settings;
@@ -206,7 +209,7 @@ export class PositionCheck {
     if (reader.version !== version) return;
     // It is in range after all: the broker that refused the fetch had older data.
     if (fetchOffset >= start!.offset && fetchOffset <= end!.offset) return;
-    const mayWait = !this.resetsAtOnce || reader.fetchEpoch >= 0;
+    const mayWait = !this.#role.resetsAtOnce || reader.fetchEpoch >= 0;
     if (fetchOffset > end!.offset && mayWait && this.#mayBeDeposed(reader)) {
       const what = `read ${topic}-${partition} at offset ${fetchOffset}`;
       throw brokerError(what, ErrorCode.OFFSET_NOT_AVAILABLE);
@@ -218,9 +221,9 @@ export class PositionCheck {
     if (offsetResetOf(this.#settings, topic) === "error") {
       throw new OffsetOutOfRangeError({ topic, partition, offset: fetchOffset }, start!.offset, end!.offset);
     }
-    if (this.mayReset !== undefined) {
+    if (this.#role.mayReset !== undefined) {
       const log = { start: start!.offset, end: end!.offset };
-      const isAllowed = await this.mayReset({ topic, partition, offset: fetchOffset }, log);
+      const isAllowed = await this.#role.mayReset({ topic, partition, offset: fetchOffset }, log);
       if (!isAllowed || reader.version !== version) return;
     }
     const to = this.offsetResetOf(topic) === "earliest" ? start! : end!;

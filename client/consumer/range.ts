@@ -178,7 +178,7 @@ class RangeSource {
     this.#cluster = new Cluster(env, settings);
     // Records that retention deletes in the meantime are skipped or cause an error. The rest of the range is
     // never skipped.
-    this.#check = new PositionCheck(env, this.#cluster, settings, () => "earliest");
+    this.#check = new PositionCheck(env, this.#cluster, settings, { offsetResetOf: () => "earliest" });
     this.#fetcher = new RecordFetcher(env, this.#cluster, settings, this.#check, () => this.#changed.wake());
     this.#gate = new SchemaGate(deps.schemas, () => {
       this.#fetcher.wake();

@@ -115,9 +115,10 @@ class Pipeline<T extends AnyTopic> {
         isolation: "readCommitted",
       },
       {
-        isInstanceIdGenerated: needsInstanceId,
-        retriesBySeek: true,
-        deferredTopicOf: (name) => this.#topics.known(name),
+        pipeline: {
+          isInstanceIdGenerated: needsInstanceId,
+          deferredTopicOf: (name) => this.#topics.known(name),
+        },
       },
     );
     this.#producer = this.#createProducer();

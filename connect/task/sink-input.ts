@@ -98,8 +98,8 @@ export class SinkInput {
       },
       ...options,
     };
-    const role = options.offsetReset === undefined ? { mayReset: this.#mayReset.bind(this) } : {};
-    this.consumer = new ConsumerClient(env, consumerOptions, role);
+    const reset = options.offsetReset === undefined ? { mayReset: this.#mayReset.bind(this) } : {};
+    this.consumer = new ConsumerClient(env, consumerOptions, { reset });
   }
 
   /** Flags the reset of an offset that is not in the log, unless it skips and repeats nothing. */

@@ -80,7 +80,7 @@ export class Runner {
     const addedSince = config.autoCommit === undefined || config.autoCommit ? "subscription" : "never";
     const client = new ConsumerClient(link.env, settings, {
       start: { writesMarks: false, addedSince },
-      resetsAtOnce: true,
+      reset: { resetsAtOnce: true },
     });
     const feed = client.feed();
     const commits = new Commits({ client, committer: feed.committer, events, owned, config });

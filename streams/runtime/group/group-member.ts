@@ -118,7 +118,8 @@ export function createMember(deps: MemberDeps & MemberCallbacks): ConsumerClient
   const isolationFor = (topic: string): typeof isolation =>
     inputs.get(topic)?.source.isInternal === true ? "readCommitted" : isolation;
   const consumer: ConsumerClient = new ConsumerClient(env, options, {
-    offsetResetOf,
+    start: { writesMarks: false },
+    reset: { offsetResetOf },
     isolationOf: isolationFor,
   });
   return consumer;
