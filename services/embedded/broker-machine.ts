@@ -241,7 +241,7 @@ export interface Storage {
 }
 
 export interface ClusterEnvironment {
-  /** Each life has its own clock, so that the end of a turn is separate for each. */
+  /** Each start of a broker gets a new clock, so that its `endOfTurn` callbacks run separately. */
   newClock(): Clock;
   /** For the user of the cluster: its timers keep the process alive. */
   readonly clock: Clock;

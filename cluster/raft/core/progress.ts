@@ -53,7 +53,7 @@ export class FollowerProgress {
   isHeard = false;
   /** True if the node can be a voter. */
   mayVote = true;
-  /** As in its last reply. */
+  /** How many observers keep asking this follower who the leader is, as of its last reply. */
   seekers = 0;
   sending: SnapshotSending | null = null;
   private inFlight: InFlight[] = [];

@@ -63,7 +63,7 @@ async function attempt(
 async function alterTables(capture: Capture, survey: Survey): Promise<Survey> {
   let hasChanged = false;
   for (const statement of toAlter(capture, survey).map(fullIdentity)) {
-    // The application queues behind this statement, so it must not wait for long.
+    // While ALTER TABLE waits for its lock, it blocks the application's queries. Limit the wait to 100 ms.
     if ((await attempt(capture, ["SET LOCAL lock_timeout = 100", statement])) === "done") hasChanged = true;
     else capture.warn(`The connector could not run this, and will try again: ${statement}`);
   }

@@ -194,7 +194,7 @@ describe("generated unions", () => {
   });
 });
 
-describe("generated values that take few bytes", () => {
+describe("the codec, on generated values that take few bytes", () => {
   const empty = recordOf([]).schema;
   const holding = (...schemas: unknown[]): unknown =>
     recordOf(schemas.map((schema) => ({ schema, values: fc.constant(null) }))).schema;
@@ -215,21 +215,32 @@ describe("generated values that take few bytes", () => {
     [defaulted({ type: "array", items: "null" }, new Array(60).fill(null)), {}],
   );
 
-  it("are read if they were written, also with added fields, and written if they are of a usual size", () => {
+  const arrayOf = (schema: unknown): string =>
+    textOf({ schema: { type: "array", items: schema }, values: fc.constant(null) });
+  const encode = (text: string, value: unknown[], isJson: boolean): Uint8Array =>
+    isJson
+      ? dynamicAvro.open({ type: "AVRO", text, imports: [] }).fromJson(JSON.stringify(value))
+      : datumEncoder(parse(text), "number")(value, 5).subarray(5);
+
+  it("encodes arrays of up to 200 empty items", () => {
+    const property = fc.property(items, fc.nat(200), fc.boolean(), ([schema, item], count, isJson) => {
+      expect(() => encode(arrayOf(schema), new Array(count).fill(item), isJson)).not.toThrow();
+    });
+    fc.assert(property, { numRuns: Math.ceil(numRuns / 4) });
+  });
+
+  it("decodes every array that it encodes, even if the reader has added fields", () => {
     const counts = fc.oneof(fc.nat(200), fc.constantFrom(3400, 5100, 10_040, 10_500));
     const property = fc.property(items, counts, fc.boolean(), ([schema, item], count, isJson) => {
-      const text = textOf({ schema: { type: "array", items: schema }, values: fc.constant(null) });
+      const text = arrayOf(schema);
       const added = '{"name":"added","type":{"type":"array","items":"null"},"default":[null]}';
       const reader = text.replaceAll('"fields":[', `"fields":[${added},`).replaceAll(",]", "]");
       const value = new Array(count).fill(item);
       let payload: Uint8Array;
       try {
-        payload = isJson
-          ? dynamicAvro.open({ type: "AVRO", text, imports: [] }).fromJson(JSON.stringify(value))
-          : datumEncoder(parse(text), "number")(value, 5).subarray(5);
+        payload = encode(text, value, isJson);
       } catch (error) {
         expect(String(error)).toContain("take no bytes");
-        expect(count).toBeGreaterThan(200);
         return;
       }
       for (const each of [text, reader]) {
