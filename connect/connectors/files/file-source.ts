@@ -4,9 +4,7 @@ import { stat } from "node:fs/promises";
 import { Socket } from "node:net";
 import { dirname } from "node:path";
 import { addAbortSignal, type Readable } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
 import { isatty, ReadStream } from "node:tty";
-import { isDeepStrictEqual } from "node:util";
 import { isMainThread } from "node:worker_threads";
 import { crc32 } from "node:zlib";
 import { type Encoding, encodingOf } from "../../../base/formats/encoding.ts";
@@ -18,14 +16,10 @@ import { copyOffset, DeferredOffset } from "../../task/source-offsets.ts";
 import { findWriters, nullIfMissing } from "./file-access.ts";
 import { charset, formatProblem } from "./format-options.ts";
 import { contextBytes, contextOf, type Line, LineDecoder } from "./line-decoder.ts";
-import { FolderChanged, headBytes, LogFile, type LogPosition, rotatedFiles } from "./log-file.ts";
-import {
-  filesAfter,
-  type LogHistory,
-  mayHaveChanged,
-  numberings,
-  type RotatedFile,
-} from "./rotation-order.ts";
+import { FolderChanged, headBytes, type LogFile, type LogPosition } from "./log-file.ts";
+import { LogFolder, type LogOffset } from "./log-folder.ts";
+import { mayHaveChanged, numberings } from "./rotation-order.ts";
+import { planRest, planStart, type RotationProblem } from "./rotation-plan.ts";
 
 const table = {
   file: filePath("The file to read. By default, standard input.", null, {
@@ -48,12 +42,6 @@ const table = {
   "poll.interval.ms": duration("Polling interval in milliseconds.", 500),
 };
 
-/**
- * `previous` is the end of the file before, to which a writer may still append. `preexisting` is set until
- * the log first appears. It lists the ends of the rotated files that were there, as POSITION:CHECKSUM:INODE.
- */
-type LogOffset = LogPosition &
-  LogHistory & { readonly previous?: LogPosition; readonly preexisting?: string };
 type Context = SourceContext<OptionsOf<typeof table>, LogOffset>;
 type Batches = AsyncGenerator<SourceRecord<LogOffset>[]>;
 
@@ -164,9 +152,6 @@ async function* readLines(
 
 const startOf = ({ inode }: LogFile): LogPosition => ({ position: 0, inode, checksum: 0 });
 
-const unreadable = ({ path }: RotatedFile): string =>
-  `${path} cannot be read. Make it readable, or decompress it`;
-
 /** Kafka counts characters instead of bytes, so its positions can be in the middle of a line. */
 async function lineStartBefore(file: LogFile, position: number, context: Context): Promise<LogPosition> {
   const { name } = encodingFor(file.path, await file.bytes(0, 4), context);
@@ -199,10 +184,8 @@ class Poll {
   readonly #path: string;
   readonly #context: Context;
   readonly #held: HeldFiles;
-  readonly #opened: LogFile[];
+  readonly #folder: LogFolder;
   #offset: LogOffset;
-  /** Listed once, so that all searches of a poll see the same files. */
-  #listing: Promise<RotatedFile[]> | null = null;
   /** The last file that this poll has finished reading. */
   #left: LogFile | null = null;
 
@@ -215,21 +198,22 @@ class Poll {
     this.#context = context;
     this.#offset = context.offset;
     this.#held = heldFiles.get(signal) ?? { file: null };
-    this.#opened = Object.values(this.#held).filter((file) => file !== null);
+    const opened = Object.values(this.#held).filter((file) => file !== null);
+    this.#folder = new LogFolder(path, (file) => context.checkPath(file), opened);
     heldFiles.set(signal, { file: null });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     const kept = this.#context.signal.aborted ? [] : Object.values(this.#held);
     heldFiles.set(this.#context.signal, this.#held);
-    await Promise.all(this.#opened.filter((file) => !kept.includes(file)).map((file) => file.close()));
+    await this.#folder.closeExcept(kept);
   }
 
   async *read(): Batches {
     const { offset, stalled } = this.#context;
     if (!Number.isSafeInteger(offset.position) || offset.position < 0)
       throw new ConfigError('The stored offset should be {"position": N}, where N is a number of bytes.');
-    const current = await this.#open(this.#path, false);
+    const current = await this.#folder.open(this.#path, false);
     stalled(current === null ? `${this.#path} does not exist` : null);
     const { size = 0, modifiedMs = 0 } = (await current?.status()) ?? {};
     const file = await this.#firstFile(current);
@@ -248,7 +232,7 @@ class Poll {
       const start = isInside
         ? await lineStartBefore(current, offset.position, this.#context)
         : startOf(current);
-      this.#offset = { ...start, modifiedMs, older: (await this.#rotated()).length };
+      this.#offset = { ...start, modifiedMs, older: (await this.#folder.rotated()).length };
       this.#held.file = current;
       yield [{ offset: this.#offset }];
     }
@@ -261,7 +245,7 @@ class Poll {
     const { position, checksum, preexisting } = this.#offset;
     if (position > 0 || checksum !== undefined || preexisting !== undefined) return;
     const hasFolder = (await stat(dirname(this.#path)).catch(nullIfMissing)) !== null;
-    const listed = hasFolder ? await this.#rotated() : [];
+    const listed = hasFolder ? await this.#folder.rotated() : [];
     // Just late enough that none of them counts as changed, even if its time was rounded down.
     const newestMs = listed.at(-1)?.modifiedMs ?? 0;
     const afterNewestMs = newestMs + (newestMs % 1_000 === 0 ? 1_000 : 1);
@@ -272,7 +256,7 @@ class Poll {
     // The newest ones can still get a later time, by compression or a copy.
     for (const [index, rotated] of listed.entries()) {
       if (index < listed.length - preexistingMax && !mayHaveChanged(rotated, modifiedMs)) continue;
-      const end = await (await this.#openRotated(rotated))?.end();
+      const end = await (await this.#folder.openRotated(rotated))?.end();
       if (end !== undefined && end.position > 0)
         ends.push(`${end.position}:${end.checksum}:${rotated.inode}`);
     }
@@ -284,7 +268,11 @@ class Poll {
     const { previous } = this.#offset;
     if (previous === undefined) return;
     if (this.#held.previous === undefined)
-      this.#held.previous = await this.#find(previous, this.#held.file, previous.position > contextBytes);
+      this.#held.previous = await this.#folder.find(
+        previous,
+        this.#held.file,
+        previous.position > contextBytes,
+      );
     const file = this.#held.previous;
     if (file === null) return;
     const { size, isDeleted } = await file.status();
@@ -315,7 +303,7 @@ class Poll {
       // If the log was copied and truncated again meanwhile, the next poll finds that copy.
       if (next === current && !head.equals(await current.bytes(0, head.length))) return false;
       const { modifiedMs, older, previous: _, ...previous } = this.#offset;
-      const count = next === current ? (await this.#rotated()).length : (older ?? Number.NaN) + 1;
+      const count = next === current ? (await this.#folder.rotated()).length : (older ?? Number.NaN) + 1;
       const history = {
         ...(modifiedMs === undefined ? {} : { modifiedMs }),
         ...(count >= 0 ? { older: count } : {}),
@@ -344,62 +332,16 @@ class Poll {
   /** The files that were rotated after `file` and before `current`, oldest first. */
   async #rotatedAfter(file: LogFile, current: LogFile | null, isStarted: boolean): Promise<LogFile[]> {
     const { options } = this.#context;
-    const all = await this.#rotated();
-    const listed = await this.#rotated(current);
-    const { modifiedMs } = await file.status();
-    const own = listed.find(({ inode }) => inode === file.inode) ?? (await this.#copyOf(file, listed));
-    // The current file has a rotated name too if it was renamed just now, or if the log is a link to it.
-    const after = own && filesAfter(own, all, this.#offset, options[numberingOption]);
-    const later = new Map<RotatedFile, LogFile | null>();
-    for (const rotated of after?.files ?? []) {
-      if (rotated.inode === current?.inode) break;
-      later.set(rotated, await this.#openRotated(rotated));
-    }
-    const misplaced: RotatedFile[] = [];
-    for (const rotated of listed) {
-      const isInSeries = rotated.series === own?.series;
-      if (rotated === own || (isInSeries ? after !== null : !rotated.isCertain)) continue;
-      if (rotated.modifiedMs <= (isInSeries ? (this.#offset.modifiedMs ?? modifiedMs) : modifiedMs)) continue;
-      if (await this.#isCopy(rotated, [file, ...later.values(), current, this.#held.previous])) continue;
-      misplaced.push(rotated);
-    }
-    if (after?.hasGap || after?.isInDoubt || misplaced.length > 0) {
-      // A rotation in progress leaves gaps for a moment.
-      await sleep(200);
-      if (!isDeepStrictEqual(await rotatedFiles(this.#path), all)) throw new FolderChanged();
-    }
-    if (after?.hasGap) this.#missing(`A file that was rotated after ${own!.path} is missing. Restore it`);
-    if (after?.isInDoubt) this.#doubtNumbering();
-    for (const rotated of misplaced) {
-      if (this.#readsMisplaced(rotated)) later.set(rotated, await this.#openRotated(rotated));
-    }
-    // Without a certain order, the next poll could not tell which of them it has read, unless it is past all.
-    if (!isStarted && (after?.isInDoubt || misplaced.some((rotated) => later.has(rotated)))) return [];
-    for (const [rotated, opened] of later) if (opened === null) this.#missing(unreadable(rotated));
-    return [...later.values()].filter((opened) => opened !== null);
-  }
-
-  /** The copy that a deleted file has left, usually a compressed one. */
-  async #copyOf(file: LogFile, listed: readonly RotatedFile[]): Promise<RotatedFile | null> {
-    const { modifiedMs } = await file.status();
-    const end = await file.end();
-    const unreadable: RotatedFile[] = [];
-    for (const rotated of listed.filter((one) => one.isCertain && mayHaveChanged(one, modifiedMs))) {
-      const copy = await this.#openRotated(rotated);
-      if (copy === null) unreadable.push(rotated);
-      else if ((await copy.contains(end)) && (await copy.bytes(end.position, 1)).length === 0) return rotated;
-    }
-    return unreadable.length === 1 ? unreadable[0]! : null;
-  }
-
-  async #isCopy(rotated: RotatedFile, files: readonly (LogFile | null | undefined)[]): Promise<boolean> {
-    const end = await (await this.#openRotated(rotated))?.end();
-    return end !== undefined && (await Promise.all(files.map((file) => file?.contains(end)))).includes(true);
+    const around = { current, previous: this.#held.previous };
+    const found = await this.#folder.successors(file, around, this.#offset, options[numberingOption]);
+    const plan = planRest(found, { isStarted, readsMisplaced: options["file.missing.lines"] === null });
+    this.#report(plan.problems);
+    return plan.files.map((next) => next.file!);
   }
 
   /** The file that the offset was taken in, or a copy of it. For a log that was absent, its first file. */
   async #firstFile(current: LogFile | null): Promise<LogFile | null> {
-    const { offset, options, warn } = this.#context;
+    const { offset, options } = this.#context;
     const { position, modifiedMs } = offset;
     if (offset.checksum === undefined && (offset.preexisting === undefined || position > 0)) return null;
     const isInCurrent = (await current?.contains(offset)) === true;
@@ -411,57 +353,12 @@ class Poll {
       const isReplaced = isInCurrent && position > 0 && (await file.status()).isDeleted;
       if (!isReplaced || !(await current!.contains(await file.end()))) return file;
     }
-    const listed = await this.#rotated(current);
-    const renamed = await this.#find(offset, current, false);
-    const isGone =
-      !renamed && (current?.inode !== offset.inode || listed.length > (offset.older ?? Infinity));
-    let first = listed.find(({ inode }) => inode === renamed?.inode);
-    // Logs with the same beginning all match an early offset, and a new log can reuse the inode. The oldest
-    // match is taken.
-    for (const rotated of modifiedMs === undefined ? [] : listed) {
-      if (rotated === first || !(await this.#mayBeFirst(rotated, isGone))) continue;
-      if (await this.#isCopy(rotated, [renamed ?? current])) continue;
-      const after = first && filesAfter(rotated, listed, {}, options[numberingOption]);
-      if (!rotated.isCertain) warn(`${rotated.path} may be another log or a backup, so it is not read.`);
-      else if ((await this.#openRotated(rotated)) === null) this.#missing(unreadable(rotated));
-      else if (after?.isInDoubt) this.#doubtNumbering();
-      else if (first === undefined || after?.files.includes(first)) first = rotated;
-    }
-    if (first !== undefined) return await this.#openRotated(first);
-    return isInCurrent ? current : await this.#find(offset, current, true);
-  }
-
-  /** `isGone` says that the file of the offset has been rotated, and has lost its inode. */
-  async #mayBeFirst(rotated: RotatedFile, isGone: boolean): Promise<boolean> {
-    const { offset } = this.#context;
-    const { position, modifiedMs = 0, previous, preexisting = "" } = offset;
-    if (!mayHaveChanged(rotated, modifiedMs)) return false;
-    const file = await this.#openRotated(rotated);
-    if (offset.checksum === undefined) return file === null || !(await file.isAmong(preexisting));
-    if (!rotated.isCertain || (position === 0 && rotated.modifiedMs === modifiedMs)) return false;
-    // Every file contains position 0, so none that follows shows that this one was passed over.
-    if (file === null) return position === 0 && isGone && rotated.modifiedMs > modifiedMs;
-    const isPrevious =
-      previous !== undefined && previous.position > position && (await file.contains(previous));
-    return !isPrevious && (await file.contains(offset));
-  }
-
-  /** The renamed file that contains the position or, with `takesCopy`, the latest copy that does. */
-  async #find(at: LogPosition, except: LogFile | null, takesCopy: boolean): Promise<LogFile | null> {
-    const listed = await this.#rotated(except);
-    const renamed = listed.filter(({ inode, isCompressed }) => inode === at.inode && !isCompressed);
-    // A backup may end before the log did.
-    const copies = listed.toReversed().sort((one, other) => Number(other.isCertain) - Number(one.isCertain));
-    for (const candidate of takesCopy && at.position > 0 ? [...renamed, ...copies] : renamed) {
-      const file = await this.#openRotated(candidate);
-      if ((await file?.contains(at)) === true) return file;
-    }
-    return null;
-  }
-
-  async #rotated(except?: LogFile | null): Promise<RotatedFile[]> {
-    this.#listing ??= rotatedFiles(this.#path);
-    return (await this.#listing).filter(({ inode }) => inode !== except?.inode);
+    const listed = await this.#folder.rotated(current);
+    const { renamed, matches } = await this.#folder.matching(offset, current);
+    const { first, problems } = planStart(renamed, matches, listed, options[numberingOption]);
+    this.#report(problems);
+    if (first !== undefined) return await this.#folder.openRotated(first);
+    return isInCurrent ? current : await this.#folder.find(offset, current, true);
   }
 
   /** The content of the offset is gone. Nothing is missing if the task had just read all of it. */
@@ -471,15 +368,28 @@ class Poll {
     let isRead =
       file?.inode === current.inode && Date.now() - file.caughtUpMs < options["poll.interval.ms"] + 5_000;
     // A copy can end before the offset, because the log is truncated some time after it is copied.
-    for (const rotated of await this.#rotated()) {
+    for (const rotated of await this.#folder.rotated()) {
       if (rotated.isCertain && rotated.modifiedMs > (offset.modifiedMs ?? 0))
-        isRead &&= (await (await this.#openRotated(rotated))?.startsLike(offset)) === true;
+        isRead &&= (await (await this.#folder.openRotated(rotated))?.startsLike(offset)) === true;
     }
     if (isRead) return warn(`${this.#path} was truncated, and is read from its start.`);
     this.#missing(
       `${this.#path} was truncated or replaced, and no rotated file has the lines after byte ` +
         `${offset.position}. Restore or decompress the old content, for example as ${this.#path}.1`,
     );
+  }
+
+  /** Throws ConfigError at the first problem that the options do not tolerate. */
+  #report(problems: readonly RotationProblem[]): void {
+    const reports: Record<RotationProblem["kind"], (path: string) => void> = {
+      gapAfter: (path) => this.#missing(`A file that was rotated after ${path} is missing. Restore it`),
+      unreadable: (path) => this.#missing(`${path} cannot be read. Make it readable, or decompress it`),
+      numberingInDoubt: () => this.#doubtNumbering(),
+      misplaced: (path) => this.#misplaced(path),
+      mayBeForeign: (path) =>
+        this.#context.warn(`${path} may be another log or a backup, so it is not read.`),
+    };
+    for (const { kind, path } of problems) reports[kind](path);
   }
 
   #missing(problem: string): void {
@@ -500,36 +410,13 @@ class Poll {
     this.#context.flags.raise({ id: "order:numbers", problem, set: [numberingOption, "highest-is-oldest"] });
   }
 
-  #readsMisplaced({ path }: RotatedFile): boolean {
+  #misplaced(path: string): void {
     const { options, flags } = this.#context;
     const problem =
       `${path} may have unread lines, but its name does not say where it belongs. ` +
       "Name the rotated files alike, with numbers or dates that start with the year";
     if (options["file.missing.lines"] !== null) this.#missing(problem);
     else flags.raise({ id: "order:names", problem: `${problem}. Lines may be repeated or out of order.` });
-    return options["file.missing.lines"] === null;
-  }
-
-  async #open(path: string, isCompressed: boolean): Promise<LogFile | null> {
-    this.#context.checkPath(path);
-    const file = await LogFile.open(path, isCompressed);
-    if (file !== null) this.#opened.push(file);
-    return file;
-  }
-
-  /** Null if it cannot be read, which matters only if it has unread lines. */
-  async #openRotated({ path, inode, isCompressed }: RotatedFile): Promise<LogFile | null> {
-    if (isCompressed && !/\.(?:gz|zst)$/.test(path)) return null;
-    try {
-      const known = this.#opened.findLast((file) => file.inode === inode);
-      const file = known ?? (await this.#open(path, isCompressed));
-      if (file?.inode !== inode) throw new FolderChanged();
-      await file.bytes(0, 1);
-      return file;
-    } catch (error) {
-      if (error instanceof FolderChanged) throw error;
-      return null;
-    }
   }
 }
 

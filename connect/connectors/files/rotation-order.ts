@@ -24,6 +24,7 @@ export type LogHistory = {
 };
 
 export const numberings = ["auto", "highest-is-oldest", "highest-is-newest"] as const;
+export type Numbering = (typeof numberings)[number];
 
 /** What rotation adds to a name: a number, a date or a word. */
 const rotationMark = /^[._-](?:\d[\dT._-]*|old|bak)$/;
@@ -75,7 +76,7 @@ export function filesAfter(
   own: RotatedFile,
   listed: readonly RotatedFile[],
   { modifiedMs, older = Number.POSITIVE_INFINITY }: LogHistory,
-  numbering: (typeof numberings)[number] | null,
+  numbering: Numbering | null,
 ): { files: RotatedFile[]; hasGap: boolean; isInDoubt?: true } | null {
   const rising = listed
     .filter(({ series }) => series === own.series)
