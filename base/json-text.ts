@@ -52,6 +52,28 @@ export function isJson(text: string): boolean {
   }
 }
 
+/** The position after the string whose opening quote is at `from`. */
+export function afterString(text: string, from: number): number {
+  let at = from + 1;
+  while (at < text.length && text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
+  return Math.min(at + 1, text.length);
+}
+
+/** Counts the characters outside strings that `isCounted` accepts, and stops at `countMax`. */
+export function countOutsideStrings(
+  text: string,
+  isCounted: (character: string) => boolean,
+  countMax = Infinity,
+): number {
+  let count = 0;
+  for (let at = 0; at < text.length && count < countMax; at++) {
+    const character = text[at]!;
+    if (character === '"') at = afterString(text, at) - 1;
+    else if (isCounted(character)) count++;
+  }
+  return count;
+}
+
 export class JsonText {
   readonly text: string;
   readonly root: Entry;
@@ -64,7 +86,7 @@ export class JsonText {
     const open: number[] = [];
     for (let at = 0; at < text.length; at++) {
       const character = text[at];
-      if (character === '"') at = this.#afterString(at) - 1;
+      if (character === '"') at = afterString(text, at) - 1;
       else if (character === "{" || character === "[") {
         open.push(this.#starts.push(at) - 1);
         this.#ends.push(text.length);
@@ -117,14 +139,8 @@ export class JsonText {
     return at;
   }
 
-  #afterString(from: number): number {
-    let at = from + 1;
-    while (at < this.text.length && this.text[at] !== '"') at += this.text[at] === "\\" ? 2 : 1;
-    return Math.min(at + 1, this.text.length);
-  }
-
   #afterValue(from: number): number {
-    if (this.text[from] === '"') return this.#afterString(from);
+    if (this.text[from] === '"') return afterString(this.text, from);
     if (this.isContainer({ from, to: from })) {
       let low = 0;
       for (let high = this.#starts.length - 1; low < high; ) {

@@ -1,5 +1,6 @@
 // core: JSON inputs as records: a value per line, the elements of an array, or objects one after the other.
 // The records keep their text, so numbers keep all digits.
+import { afterString } from "../json-text.ts";
 import { limits } from "../limits.ts";
 import { messageOf } from "../message-of.ts";
 import { isObject } from "../objects.ts";
@@ -136,10 +137,8 @@ function onOneLine(text: string): string {
     const open = text.indexOf('"', from);
     kept.push(text.slice(from, open < 0 ? text.length : open).replace(/\s+/g, ""));
     if (open < 0) break;
-    let close = open + 1;
-    while (text[close] !== '"') close += text[close] === "\\" ? 2 : 1;
-    kept.push(text.slice(open, close + 1));
-    from = close + 1;
+    from = afterString(text, open);
+    kept.push(text.slice(open, from));
   }
   return kept.join("");
 }

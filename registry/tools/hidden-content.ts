@@ -1,6 +1,7 @@
 // core: whether a payload holds content that its JSON does not show, such as the first of two values of a
 // field. An encoding that differs from the usual one only in form hides nothing.
 import type { DescMessage, Registry } from "@bufbuild/protobuf";
+import { countOutsideStrings } from "../../base/json-text.ts";
 import type { SchemaText } from "../../proto/schemas/types.ts";
 import { AvroInput } from "../formats/avro/binary.ts";
 import { datumReader } from "../formats/avro/decoder.ts";
@@ -20,15 +21,7 @@ export function hidesContent(schema: SchemaText, payload: Uint8Array, json: stri
   return hidesInMessage(parsed.message(name), [body], parsed.registry());
 }
 
-function keysIn(json: string): number {
-  let count = 0;
-  for (let at = 0, isInString = false; at < json.length; at++) {
-    if (json[at] === "\\") at++;
-    else if (json[at] === '"') isInString = !isInString;
-    else if (json[at] === ":" && !isInString) count++;
-  }
-  return count;
-}
+const keysIn = (json: string): number => countOutsideStrings(json, (character) => character === ":");
 
 /** Bytes after the value, or an entry that a later one replaces. */
 function hidesInAvro(schema: SchemaText, payload: Uint8Array): boolean {

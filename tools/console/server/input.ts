@@ -1,6 +1,7 @@
 // Checks the query and the body of a request, and gives their types to the routes and the pages.
 // Unknown fields are refused, so that a misspelled one is never silently ignored.
 import type { MiddlewareHandler } from "hono";
+import { countOutsideStrings } from "../../../base/json-text.ts";
 import { isObject } from "../../../base/objects.ts";
 import { ProblemError } from "./problem.ts";
 
@@ -80,15 +81,9 @@ const jsonValuesMax = 500_000;
 
 /** Refuses text of very many small values unparsed: that would block the process and take gigabytes. */
 export function checkJsonSize(json: string, place: string): void {
-  let values = 0;
-  let isInString = false;
-  for (let at = 0; at < json.length; at++) {
-    const char = json[at];
-    if (char === '"') isInString = !isInString;
-    else if (char === "\\") at++;
-    else if (!isInString && (char === "," || char === "[" || char === "{") && ++values > jsonValuesMax)
-      refuse(place, `JSON with at most ${jsonValuesMax} values`);
-  }
+  const precedesValue = (char: string): boolean => char === "," || char === "[" || char === "{";
+  if (countOutsideStrings(json, precedesValue, jsonValuesMax + 1) > jsonValuesMax)
+    refuse(place, `JSON with at most ${jsonValuesMax} values`);
 }
 
 function jsonOf(json: string, place: string): unknown {
