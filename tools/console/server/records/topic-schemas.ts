@@ -13,6 +13,7 @@ import type { TopicLog } from "../../../operations/records/topic-log.ts";
 import type { ConsoleContext } from "../context.ts";
 import { flag, object, optional, text, type ValueOf, whole } from "../input.ts";
 import { ProblemError, problemOf } from "../problem.ts";
+import { doubtAboutEncoding, doubtAboutPrefix } from "./key-doubts.ts";
 import { latestRecords } from "./whole-records.ts";
 
 /** A subject, by default in its latest version, or else an id or a guid. */
@@ -129,36 +130,13 @@ export class TopicSchemas {
     const namesIt = (one: RecordContent | null): boolean =>
       one !== null && one[part] !== null && schemaKeyOf(one[part], part, one.headers) === key;
     const latest = await this.#latest!;
-    if (![held, ...latest].some(namesIt)) {
-      const schema = (await this.named(key))!;
-      if (!(await this.#isRegistered(schema, subject)))
-        return `${start} has another one (${schema.text.type} schema ${key}).`;
-    }
+    const schema = (await this.named(key))!;
+    if (![held, ...latest].some(namesIt) && !(await this.#isRegistered(schema, subject)))
+      return `${start} has another one (${schema.text.type} schema ${key}).`;
     if (part === "value" || namesIt(held)) return null;
     return (
-      doubtAboutKey(record, latest) ?? (await this.#doubtAboutEncoding(record, latest.filter(namesIt), key))
+      doubtAboutPrefix(record, latest) ?? doubtAboutEncoding(record, latest.filter(namesIt), schema.text)
     );
-  }
-
-  /** `peers` are recent records whose keys name the same schema. */
-  async #doubtAboutEncoding(
-    record: RecordContent,
-    peers: RecordContent[],
-    key: SchemaKey,
-  ): Promise<string | null> {
-    if (peers.some((peer) => Buffer.compare(peer.key!, record.key!) === 0)) return null;
-    const { text } = (await this.named(key))!;
-    try {
-      const encoder = new RecordEncoder(text);
-      const isOurs = ({ key, headers }: RecordContent): boolean =>
-        encoder.reproduces(readFrame(key!, "key", headers).payload);
-      // A key that is not in the console's encoding was given as bytes.
-      if (peers.every(isOurs) || !isOurs(record)) return null;
-    } catch {
-      return null;
-    }
-    const facts = "The topic's producer encodes the JSON of a key as other bytes than the console does.";
-    return `${facts} Such a key counts as another key. To replace or delete one, edit and resend its record.`;
   }
 
   /**
@@ -257,21 +235,6 @@ export class TopicSchemas {
     }
     return null;
   }
-}
-
-/** Partitioners and compaction compare the bytes of keys, which include an id that is not in a header. */
-function doubtAboutKey(record: RecordContent, latest: readonly RecordContent[]): string | null {
-  const prefixOf = ({ key, headers }: RecordContent): string =>
-    schemaIdHeader("key", headers) === null ? `schema ${schemaKeyOf(key, "key", headers)}` : "no schema";
-  const framed = latest.filter(({ key, headers }) => key !== null && schemaKeyOf(key, "key", headers));
-  const prefixes = new Set(framed.map(prefixOf));
-  const isInUse = prefixes.delete(prefixOf(record));
-  if (prefixes.size === 0 || (isInUse && record.value !== null)) return null;
-  if (framed.some(({ key }) => Buffer.compare(key!, record.key!) === 0)) return null;
-  const others = [...prefixes].join(" or ");
-  const facts = `The bytes of this key name ${prefixOf(record)}, but those of recent keys name ${others}.`;
-  const effect = "it can go to another partition, and does not replace or delete the other";
-  return `${facts} The same JSON with another schema counts as another key: ${effect}.`;
 }
 
 const isOfRegistry = (error: unknown): boolean =>
