@@ -1,3 +1,3 @@
-// core: the release's version. version.test.ts compares it with package.json and the deployment files.
+// core: the release's version. `npm run release` sets it here and wherever else it is stated.
 
 export const version = "0.5.0";

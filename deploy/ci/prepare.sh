@@ -2,7 +2,7 @@
 # Installs missing test prerequisites. Run it as root on Debian.
 #
 #   deploy/ci/prepare.sh kcat|clients|java|kafka|go|databases|redis|servers|disk-faults|systemd|chromium|helm
-#   deploy/ci/prepare.sh kubernetes|prometheus|containers [PID]
+#   deploy/ci/prepare.sh kubernetes|prometheus|actionlint|containers [PID]
 #   deploy/ci/prepare.sh done [PID]      stops the Docker daemon that `containers` may have started for PID
 #
 # Prints the environment variables that the tests read, one per line. If a prerequisite cannot be installed, it exits
@@ -65,7 +65,8 @@ case ${1:-} in
     timeout 600 bash test/kubernetes/one-node/install.sh >/dev/null
     ;;
   prometheus) recommends=false packages promtool:prometheus ;;
+  actionlint) folder=$(bash deploy/ci/actionlint.sh) && echo "PATH=$PATH:$folder" ;;
   containers) containers ;;
   done) bash deploy/ci/daemon.sh stop "$cache/docker" "$user" ;;
-  *) die "usage: deploy/ci/prepare.sh kcat|clients|java|kafka|go|databases|redis|servers|disk-faults|systemd|chromium|helm|kubernetes|prometheus|containers|done [PID]" ;;
+  *) die "usage: deploy/ci/prepare.sh kcat|clients|java|kafka|go|databases|redis|servers|disk-faults|systemd|chromium|helm|kubernetes|prometheus|actionlint|containers|done [PID]" ;;
 esac

@@ -22,6 +22,7 @@ export type Need =
   | "disk-faults"
   | "systemd"
   | "helm"
+  | "actionlint"
   | "kubernetes"
   | "prometheus"
   | "containers"
@@ -475,6 +476,13 @@ export const parts: readonly Part[] = [
       "services/config/",
       "test/releases/",
     ],
+  },
+  {
+    name: "release-script",
+    about: "npm run release in a copy of the repository, and the GitHub workflows with actionlint",
+    files: ["test/release-script/*.test.ts"],
+    needs: ["helm", "actionlint"],
+    covers: ["scripts/release.ts", "scripts/release/", "scripts/build", ".github/"],
   },
   {
     name: "deploy",

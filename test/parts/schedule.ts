@@ -71,7 +71,7 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "operations",
-    parts: ["growing", "kubernetes", "monitoring"],
+    parts: ["growing", "kubernetes", "monitoring", "release-script"],
   },
 ];
 
