@@ -62,6 +62,13 @@ describe("the tree", () => {
     expect(wrong).toEqual([]);
   });
 
+  it("lets no library import the tools", () => {
+    const users = Object.entries(rules.mayImport)
+      .filter(([, allowed]) => allowed.some((folder) => folder.startsWith("tools")))
+      .map(([folder]) => folder.split("/")[0]);
+    expect(new Set(users)).toEqual(new Set(["tools", "scripts", "test"]));
+  });
+
   it("imports the client into Streams, Connect and the console only through its entry files", () => {
     const wrong = Object.entries(rules.clientEntries).flatMap(([folder, entries]) =>
       tree
