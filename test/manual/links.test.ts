@@ -77,7 +77,7 @@ describe("the manual", () => {
   it("has every page that source and deploy files mention", () => {
     const files = globSync([`${allFolders}/**/*.{ts,js,mjs,sh,proto,txt,md}`, "deploy/**", "*.md"], {
       cwd: root,
-      exclude: ["**/node_modules/**"],
+      exclude: ["**/node_modules/**", "docs/site/dist"],
       withFileTypes: true,
     });
     const mentions = files

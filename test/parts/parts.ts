@@ -256,6 +256,13 @@ export const parts: readonly Part[] = [
     covers: ["docs/operate/", "docs/reference/input-files.md", "tools/cli/"],
   },
   {
+    name: "site",
+    about: "the manual's site in Chromium, wide and narrow: navigation, search, API reference and links",
+    files: ["test/site/*.test.ts"],
+    needs: ["chromium"],
+    covers: ["docs/site/", "docs/index.md"],
+  },
+  {
     name: "type-matrix",
     about: "every column type, from each source through each converter into each sink",
     files: ["test/connect/type-matrix/*.test.ts"],

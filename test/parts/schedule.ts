@@ -63,7 +63,7 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "growth",
-    parts: ["memory", "load", "scaling", "queues"],
+    parts: ["memory", "load", "scaling", "queues", "site"],
   },
   {
     name: "postgres",
