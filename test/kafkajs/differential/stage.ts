@@ -46,6 +46,9 @@ export class Stage implements AsyncDisposable {
     const name = this.prefix + shortName;
     await this.admin.createTopics([{ name, partitions }]);
     await this.admin.waitForTopic(name);
+    // Apache Kafka names a leader before it has opened the partition. If one partition refused a write,
+    // kafkajs would send the whole request again, and repeat the records of the others.
+    await this.admin.listOffsets({ topic: name, at: "latest" });
     this.#topics.push(name);
     return name;
   }
