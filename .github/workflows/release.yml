@@ -35,7 +35,10 @@ jobs:
       - run: bash deploy/ci/helm.sh >>"$GITHUB_PATH"
       - id: names
         name: Choose the channel, so that only the highest stable version becomes latest
+        env:
+          REGISTRY_HOST: ${{ vars.REGISTRY_HOST }}
         run: |
+          registry=${REGISTRY_HOST:?set this repository variable, see docs/internals/releasing.md}/${GITHUB_REPOSITORY_OWNER,,}
           version=${GITHUB_REF_NAME#v}
           highest=$(git tag --list 'v[0-9]*' --sort=version:refname | sed '/-/d' | tail -n 1)
           case v$version in
@@ -43,7 +46,7 @@ jobs:
             "$highest") channel=latest ;;
             *) channel=release-${version%.*} ;;
           esac
-          printf '%s\n' "version=$version" "channel=$channel" "registry=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" >>"$GITHUB_OUTPUT"
+          printf '%s\n' "version=$version" "channel=$channel" "registry=$registry" >>"$GITHUB_OUTPUT"
       # npm accepts provenance only if `repository` names the repository that built the package.
       - id: addresses
         name: Write this repository's addresses into the manifests and the chart

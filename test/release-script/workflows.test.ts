@@ -58,7 +58,11 @@ it.each([
   using folder = temporaryFolder("ottla-tags-");
   const tags = `git init -q -b main; git commit -q --allow-empty -m first
     for tag in v${version} ${others}; do git tag $tag; done`;
-  const context = { GITHUB_REF_NAME: `v${version}`, GITHUB_REPOSITORY_OWNER: "Example" };
+  const context = {
+    GITHUB_REF_NAME: `v${version}`,
+    GITHUB_REPOSITORY_OWNER: "Example",
+    REGISTRY_HOST: "localhost",
+  };
   const outputs = outputsOf(`${tags}\n${scriptOf("names")}`, folder.path, context);
   expect(outputs).toEqual({ version, channel, registry: expect.stringMatching(/\/example$/) });
 });
