@@ -61,13 +61,16 @@ export const search: DefaultTheme.LocalSearchOptions = {
     searchOptions: {
       combineWith: "AND",
       fuzzy: (term) => (term.length > 4 ? 0.2 : false),
-      // The reference has many short sections, which would otherwise displace the guides.
-      boostDocument: (id: string) =>
-        /\/api\/ottla\/kafkajs\/|\/CHANGELOG|\/internals\//.test(id)
-          ? 0.25
-          : id.includes("/api/ottla/")
-            ? 0.5
-            : 1,
+      boostDocument: (id: string, term: string, stored) => {
+        const isMinor = /\/api\/ottla\/kafkajs\/|\/unexported\/|\/CHANGELOG|\/internals\//.test(id);
+        if (isMinor) return 0.25;
+        // The reference has many short sections, which would otherwise displace the guides.
+        const weight = id.includes("/api/ottla/") ? 0.5 : 1;
+        // A page that is named after the term comes first, and its top before its sections.
+        const page = /([\w-]+?)s?(\.html|\/)#/.exec(id)?.[1]?.toLowerCase();
+        const depth = (stored!.titles as string[]).length;
+        return page === term ? weight * Math.max(1, 30 / 5 ** depth) : weight;
+      },
     },
   },
 };

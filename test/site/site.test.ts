@@ -157,6 +157,9 @@ describe.each([1366, 375])("at %i px", (width) => {
       ["min.insync.replicas", /^reference\/config.html#min.insync.replicas/],
       ["createTopics", /^api\/ottla\/classes\/Admin.html#createtopics/],
       ["COMMIT_FENCED", /^guide\/client-errors.html#COMMIT_FENCED/],
+      ["Producer", /^guide\/producer.html|classes\/Producer.html/],
+      ["consumer", /^guide\/consumer.html|classes\/Consumer.html/],
+      ["getting started", /^tutorial/],
       ["lingerMs", /^guide\/producer|ProducerOptions/],
     ])("finds %s", async (query, best) => {
       await open("");

@@ -22,3 +22,12 @@ it("has data of every release, and of no other commit", () => {
     .map(({ name }) => name);
   expect(new Set(rows.map(({ commit }) => commit))).toEqual(new Set(releases));
 });
+
+it("has each kind of data from every release since the first that stored it", () => {
+  const commits = [...new Set(rows.map(({ commit }) => commit))];
+  for (const [kind, ofKind] of Map.groupBy(rows, ({ dataSet }) => dataSet.split("-")[0]))
+    expect(
+      ofKind.map(({ commit }) => commit),
+      kind,
+    ).toEqual(commits.slice(commits.indexOf(ofKind[0]!.commit)));
+});
