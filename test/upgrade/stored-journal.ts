@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type * as Codecs from "../../base/real/codecs.ts";
 import type * as Client from "../../client/index.ts";
 import type * as Format from "../../cluster/log/durability/journal-format.ts";
+import { journaledBytesMax } from "../../cluster/log/durability/log-tail.ts";
 import type * as FileNames from "../../cluster/log/file-names.ts";
 import type { RunningCluster } from "../process/running-cluster.ts";
 import { type StoredTopic, topicContents } from "./contents.ts";
@@ -16,7 +17,7 @@ export const journalingBroker = 3;
 const partitions = [0, 1, 2];
 const rounds = 8;
 /** This record is too large for the journal, so its log syncs its own files halfway. */
-const large = { partition: 2, round: 4, bytes: 60_000 };
+const large = { partition: 2, round: 4, bytes: journaledBytesMax + 1 };
 
 const roundValue = (partition: number, round: number): string => `round ${round} of partition ${partition}`;
 const dataOf = (cluster: string): string => join(cluster, `broker-${journalingBroker}/data`);

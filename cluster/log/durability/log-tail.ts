@@ -12,7 +12,7 @@ import { type EntryToWrite, labelOf, logOrigin, type SegmentPoint } from "./jour
  * Writing more than this a second time costs more than the sync that it saves. It covers the five batches of
  * 16 KiB that a Java producer has in flight by default.
  */
-const journaledBytesMax = 96 * 1024;
+export const journaledBytesMax: number = 96 * 1024;
 
 /** The end of a log at the moment when a sync began. */
 export interface TailPoint extends SegmentPoint {
