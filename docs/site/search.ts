@@ -61,6 +61,8 @@ export const search: DefaultTheme.LocalSearchOptions = {
     searchOptions: {
       combineWith: "AND",
       fuzzy: (term) => (term.length > 4 ? 0.2 : false),
+      // Even with the boost below, a near miss must not displace an exact match.
+      weights: { fuzzy: 0.02, prefix: 0.1 },
       boostDocument: (id: string, term: string, stored) => {
         const isMinor = /\/api\/ottla\/kafkajs\/|\/unexported\/|\/CHANGELOG|\/internals\//.test(id);
         if (isMinor) return 0.25;
