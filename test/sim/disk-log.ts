@@ -134,6 +134,22 @@ export class DiskLog {
     });
   }
 
+  /**
+   * The segments that were deleted although the compacted one that replaces them does not have its name on
+   * stable storage yet. A power cut could keep the deletion and undo the rename.
+   */
+  deletedTooEarly(): string[] {
+    const { names } = this.#disk;
+    return this.#segments.slice(0, -1).flatMap((segment) => {
+      const replaced = names.findDurable(`${this.#folder}/${segment.name}`);
+      if (replaced === null || replaced === segment.content) return [];
+      const { durable, entries } = names.folder(this.#folder, "check");
+      const isMerged = (name: string): boolean =>
+        name.endsWith(".log") && name > segment.name && baseOf({ name }) < segment.end;
+      return [...durable.keys()].filter((name) => isMerged(name) && !entries.has(name));
+    });
+  }
+
   /** True if the whole batch would survive a power cut now. */
   wouldSurvive(one: DiskBatch): boolean {
     const lasting = this.#disk.lastingBytes(`${this.#folder}/${one.file.name}`);

@@ -91,6 +91,7 @@ export const invariants = [
   // Compaction.
   "compaction: remaining records keep their content and offset",
   "compaction: the last value of every key stays",
+  "compaction: old segments stay until their replacement is durable",
   "compaction: a tombstone stays for delete.retention.ms",
   "compaction: deleted values do not come back",
   "compaction: a replica shows the committed value of every key",

@@ -104,6 +104,12 @@ export class CompactionCheck {
     const isCurrentLeader = leads && now !== undefined && now.leaderEpoch <= leaderEpoch;
     const upTo = isCurrentLeader ? committed.end : Math.min(partition.highWatermark, committed.end);
     const where = `n${node.id}, ${index}`;
+    const deleted = log.deletedTooEarly();
+    this.#view.checks.hold(
+      "compaction: old segments stay until their replacement is durable",
+      deleted.length === 0,
+      () => `${where}: a power cut could lose ${deleted.join(", ")}`,
+    );
     this.#compare(committed, log, { upTo, start: partition.logStartOffset, where });
   }
 
