@@ -45,19 +45,24 @@ export interface Part {
 
 /** Tests of the same kind as those of `npm test`, which would double its time. */
 export const componentTests: readonly string[] = [
-  "base/real/{disk,http-security,reused-decompressor}.test.ts",
+  "base/real/{disk,http-security,reused-decompressor,thread-watch}.test.ts",
   "client/{consumer/complete,group/group-faults,group/recreated-topic,run/pipeline}.test.ts",
+  "client/{cluster/address-watch,group/start-offsets,health/health,kafkajs/link/hosted,otel/otel}.test.ts",
   "client/producer/{all-or-nothing,exactly-once}.test.ts",
   "cluster/{log/partition-log,log/salvage/salvage,replication/replication}.test.ts",
-  "connect/connectors/{files/file,http/http}-source.test.ts",
+  "cluster/{coordinator/classic/classic-group,raft/driver/raft-node,replication/pull-streams}.test.ts",
+  "connect/connectors/{files/file,files/folder,http/http}-source.test.ts",
   "services/{cleaning/cleaner-thread,embedded/embedded-cluster,peer/channel,peer/peer}.test.ts",
+  "services/{broker/fetch-read-ahead,peer/codec,peer/message-buffers,security/certificate-flaws}.test.ts",
+  "streams/{operators/delayed-results,operators/joined-windows,queries/cluster-queries}.test.ts",
+  "test/schemas/{protobuf,streams-driver,transfer}.test.ts",
   "test/{handlers,mirror}/*.test.ts",
   "test/broker/!(cut-off-broker).test.ts",
-  "test/{contracts/network,parts/main,security/quotas}.test.ts",
-  "test/scenarios/{raft-random,recreated-topic,virtual-raft}.test.ts",
+  "test/{console/build,contracts/network,parts/main,parts/schedule,security/metadata,security/quotas}.test.ts",
+  "test/scenarios/{aging,raft-random,recreated-topic,virtual-raft}.test.ts",
   "test/streams/{connection-options,deleted-input,old-ends,generated/**/*}.test.ts",
   "testing/!(chaos|fake-timers|leftovers|rack).test.ts",
-  "tools/cli/transactions/transactions.test.ts",
+  "tools/cli/{bench/publish/publish,records/produce,transactions/transactions}.test.ts",
 ];
 
 export const parts: readonly Part[] = [

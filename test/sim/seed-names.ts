@@ -28,7 +28,7 @@ export function mixedSeeds(general: number, perAim: number): string[] {
 }
 
 /** The seeds of `npm test`. */
-export const everydaySeeds: string[] = [...fixedSeeds(1), ...fixedSeeds(1, "mirror")];
+export const everydaySeeds: string[] = [...fixedSeeds(1, "compaction"), ...fixedSeeds(1, "mirror")];
 
 /** With those of `npm test`, CI has six general seeds, one of each main subject, and ten mirrors. */
 export const ciSeeds: string[] = [...mixedSeeds(6, 1), ...fixedSeeds(10, "mirror")].filter(
