@@ -58,7 +58,7 @@ export const componentTests: readonly string[] = [
   "test/schemas/{protobuf,streams-driver,transfer}.test.ts",
   "test/{handlers,mirror}/*.test.ts",
   "test/broker/!(cut-off-broker).test.ts",
-  "test/{console/build,contracts/network,parts/main,parts/schedule,security/metadata,security/quotas}.test.ts",
+  "test/{console/build,contracts/network,parts/{main,schedule},security/{metadata,quotas}}.test.ts",
   "test/scenarios/{aging,raft-random,recreated-topic,virtual-raft}.test.ts",
   "test/streams/{connection-options,deleted-input,old-ends,generated/**/*}.test.ts",
   "testing/!(chaos|fake-timers|leftovers|rack).test.ts",
