@@ -133,6 +133,8 @@ export interface StreamLoad extends LoadTarget {
   /** Null: it writes without transactions. */
   protocol: TransactionProtocol | null;
   commitEveryMs: number;
+  /** Replaces the default batching, whose small buffer leaves little for each of many partitions. */
+  batching?: { bufferBytes: number; batchBytes: number; lingerMs: number };
   valueBytes: number;
 }
 

@@ -26,10 +26,10 @@ let producers = 0;
 
 /** Records go to all partitions round-robin, so that each transaction spans many. */
 function producerFor(
-  { connection }: Pick<StreamLoad, "connection">,
+  { connection, batching }: Pick<StreamLoad, "connection" | "batching">,
   protocol: TransactionProtocol | null,
 ): ProducerClient {
-  const options: ProducerOptions = { ...connection, bufferBytes, partitioner: "roundRobin" };
+  const options: ProducerOptions = { ...connection, bufferBytes, ...batching, partitioner: "roundRobin" };
   if (protocol === null) return new ProducerClient(realClientEnv(), options);
   const transactionalId = `bench-${process.pid}-${++producers}`;
   const env = protocol === "older" ? olderProtocolEnv() : realClientEnv();

@@ -11,6 +11,8 @@ export interface ThroughputRow {
   failed: number;
 }
 
+const batching = { bufferBytes: 32 * 2 ** 20, batchBytes: 65_536, lingerMs: 5 };
+
 export async function measureRate({ cluster, admin, screen }: Stage): Promise<ThroughputRow[]> {
   screen.title("Throughput against the number of partitions (1 KiB records, 3 replicas, acks=all, durable)");
   const rows: ThroughputRow[] = [];
@@ -20,7 +22,7 @@ export async function measureRate({ cluster, admin, screen }: Stage): Promise<Th
     await admin.waitForTopic(topic);
     const target = { connection: cluster.connection, topic, warmupMs: 500, measureMs: 3_000, serverPids: [] };
     const load = { kind: "stream", protocol: null, commitEveryMs: 100, valueBytes: 1_024 } as const;
-    const result = await runStreamLoad({ ...target, ...load });
+    const result = await runStreamLoad({ ...target, ...load, batching });
     rows.push({
       partitions,
       recordsPerSecond: Math.round(result.records / result.seconds),
