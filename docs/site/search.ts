@@ -55,10 +55,12 @@ export const search: DefaultTheme.LocalSearchOptions = {
         (text.replace(/&#?\w+;/g, " ").match(/[\p{L}\p{N}]+(?:[._][\p{L}\p{N}]+)*/gu) ?? []).flatMap(
           (name) => [...new Set([name, ...name.split(/[._]/)])],
         ),
-      // Singular and plural are the same term, except in names such as createTopics.
-      processTerm: (term) => term.replace(/(?<=^[A-Za-z][a-z]+[^s])s$/, "").toLowerCase(),
+      // A plural is also indexed as its singular, except in names such as createTopics.
+      processTerm: (term) =>
+        [...new Set([term, term.replace(/(?<=^[A-Z]*[a-z]*[^s])s$/, "")])].map((one) => one.toLowerCase()),
     },
     searchOptions: {
+      processTerm: (term) => term.toLowerCase(),
       combineWith: "AND",
       fuzzy: (term) => (term.length > 4 ? 0.2 : false),
       // Even with the boost below, a near miss must not displace an exact match.
@@ -71,7 +73,7 @@ export const search: DefaultTheme.LocalSearchOptions = {
         // A page that is named after the term comes first, and its top before its sections.
         const page = /([\w-]+?)s?(\.html|\/)#/.exec(id)?.[1]?.toLowerCase();
         const depth = (stored!.titles as string[]).length;
-        return page === term ? weight * Math.max(1, 30 / 5 ** depth) : weight;
+        return page === term.replace(/s$/, "") ? weight * Math.max(1, 30 / 5 ** depth) : weight;
       },
     },
   },
