@@ -46,7 +46,7 @@ module.enableCompileCache();
 
 // OTTLA_BUILT=1 runs the build of a clone, to measure what users get.
 const isClone = existsSync(at("../tools/cli/main.ts")) && !process.env.OTTLA_BUILT;
-// Stack traces name the source files instead of the bundles.
-if (!isClone) module.setSourceMapsSupport(true, { nodeModules: true });
+// Stack traces name the source files instead of the bundles. Bun lacks this function.
+if (!isClone) module.setSourceMapsSupport?.(true, { nodeModules: true });
 const { main } = await import(isClone ? "../tools/cli/main.ts" : "../dist/cli/main.js");
 await main(process.argv.slice(2));
