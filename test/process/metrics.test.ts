@@ -152,6 +152,11 @@ it("metrics change with what happens, and agree with the client", { timeout: 180
   await cluster.ready({ timeoutMs: 60_000 });
   await write(cluster.bootstrap, 1_000);
   await inSync(admin, "flights", 3);
+  // The kill may have reset the count of the first transaction. A coordinator counts after it has answered.
+  await importer.transaction((second) => second.send({ topic: "imports", value: "committed" }));
+  const committed = async (): Promise<number> =>
+    sumOf(await scrape(), "ottla_transactions_ended_total", 'outcome="committed"');
+  await expect.poll(committed, { timeout: 10_000 }).toBeGreaterThan(0);
   const last = await scrape();
   expect(daily.filter((name) => !changed.has(name))).toEqual([]);
   // The page documents all metrics, and only metrics that exist.
