@@ -47,6 +47,16 @@ module.enableCompileCache();
 // OTTLA_BUILT=1 runs the build of a clone, to measure what users get.
 const isClone = existsSync(at("../tools/cli/main.ts")) && !process.env.OTTLA_BUILT;
 // Stack traces name the source files instead of the bundles. Bun lacks this function.
-if (!isClone) module.setSourceMapsSupport?.(true, { nodeModules: true });
+if (!isClone && module.setSourceMapsSupport) {
+  module.setSourceMapsSupport(true, { nodeModules: true });
+  // grpc-js formats traces for every failed call, and Node blocks while it decodes the maps for the first one.
+  // That would stall the other nodes just when one has died, so errors from grpc-js keep their plain traces.
+  const mapped = Error.prepareStackTrace;
+  if (mapped)
+    Error.prepareStackTrace = (error, frames) =>
+      /@grpc[\\/]grpc-js/.test(frames[0]?.getFileName() ?? "")
+        ? [Error.prototype.toString.call(error), ...frames].join("\n    at ")
+        : mapped(error, frames);
+}
 const { main } = await import(isClone ? "../tools/cli/main.ts" : "../dist/cli/main.js");
 await main(process.argv.slice(2));

@@ -77,6 +77,25 @@ it("names source files and lines in stack traces, of the library and of the comm
   expect(lineAtTopOf(stderr, "ottla")).toContain("new UsageError(");
 });
 
+it("consults no source map for a failed gRPC call in the command, which would delay a failover", () => {
+  const program = `
+    import { SourceMap } from "node:module";
+    import { resolve } from "node:path";
+    import { mock } from "node:test";
+    await import("./node_modules/ottla/bin/ottla.mjs");
+    const { Client, credentials } = await import("@grpc/grpc-js");
+    const lookups = mock.method(SourceMap.prototype, "findEntry").mock;
+    const client = new Client("unix:" + resolve("missing"), credentials.createInsecure());
+    client.makeUnaryRequest("/a/b", Buffer.from, String, "", (error) => {
+      console.log(error.stack, "lookups:", lookups.callCount());
+      client.close();
+    });`;
+  const project = new InstalledProject(packed, { name: "grpc", files: { "call.mjs": program }, tools: [] });
+  const { output } = project.node("call.mjs", "--version");
+  expect(output).toMatch(/^Error: 14 UNAVAILABLE.*\n {4}at /m);
+  expect(output).toContain("lookups: 0\n");
+});
+
 it("has the changelog, and every source file that is started by its path instead of imported", () => {
   const tree = readTree();
   const imported = new Set(tree.flatMap(({ imports }) => imports));
