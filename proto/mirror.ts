@@ -89,9 +89,6 @@ export function readOnlyText(topic: string, mirror: Pick<TopicMirror, "state" | 
 /** DescribeConfigs lists these for a topic with a TopicMirror, so that read rights suffice to see them. */
 export const mirrorSettings = { state: "ottla.mirror.state", origins: "ottla.mirror.origins" } as const;
 
-/** Added to producer ids at every hop, so that no copied batch passes for that of a local producer. */
-export const producerIdShift = 2 ** 40;
-
 /**
  * Leader epochs that mark a group offset as copied: by the running mirror, or by a promotion. Consumers see
  * -1, because the source's epochs mean nothing here.

@@ -114,6 +114,7 @@ export class BrokerServer implements MetadataFollower {
   readonly reachability: PeerReachability;
   readonly #options: BrokerServerOptions;
   readonly #topicConfigs: TopicConfigs;
+  readonly #producerIds: ProducerIds;
   readonly #compression: ProduceCompression;
   readonly #diskTrouble: DiskTrouble;
   readonly #rounds: readonly LeaderRounds[];
@@ -159,7 +160,8 @@ export class BrokerServer implements MetadataFollower {
       partitionLags: (request) => this.monitoring.partitionLags(request),
     });
     this.monitoring = new BrokerMonitoring({ ...parts, replicas }, this.shares);
-    const producerIds = new ProducerIds(controller);
+    const producerIds = new ProducerIds(controller, directories.clusterId);
+    this.#producerIds = producerIds;
     const markerWriter = new MarkerWriter({ nodeId, groups: this.groups, image, partition, connect });
     this.markerWriter = markerWriter;
     this.transactions = createTransactionCoordinator({
@@ -432,6 +434,7 @@ export class BrokerServer implements MetadataFollower {
       onReadinessChange();
     }
     this.groups.imageChanged([...delta.removedTopics.values()].map(({ name }) => name));
+    if (metadata.isComplete) this.#producerIds.notePosition(image.nextProducerId);
     this.transactions.imageChanged();
     if (delta.brokers.size > 0) this.schemas.brokersChanged();
     this.#assignments.metadataApplied(delta);

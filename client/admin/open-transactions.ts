@@ -7,11 +7,13 @@
 // Source: KIP-664
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
-import { producerIdShift } from "../../proto/mirror.ts";
+import { isCopy, mirrorSettings } from "../../proto/mirror.ts";
+import { looksCopied } from "../../proto/producer-ids.ts";
 import { asError, brokerError, ClientError, isRetriable } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
 import { groupByTopic, type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
+import { describeConfigs } from "./config-calls.ts";
 import { fetchDescriptions, listTopics, type TopicDescription } from "./topic-calls.ts";
 import { describeTransactions, listTransactions } from "./transaction-calls.ts";
 
@@ -166,8 +168,7 @@ export async function findHangingTransactions(
     partitions === undefined
       ? await openIn(calls, await allPartitions(calls), { skipMissing: true })
       : await openIn(calls, partitions, {});
-  // A mirrored transaction has its coordinator at the source. Its copied marker or a failover ends it.
-  const open = all.filter((one) => isIdle(one) && one.producerId < producerIdShift);
+  const open = await withoutMirrored(calls, all.filter(isIdle));
   if (open.length === 0) return [];
   const expected = await partitionsToBeEnded(
     calls,
@@ -178,6 +179,21 @@ export async function findHangingTransactions(
   // The coordinator may have ended a transaction after the leader described it.
   const stillOpen = new Set((await openIn(calls, suspects, { skipMissing: true })).map(openKey));
   return suspects.filter((suspect) => stillOpen.has(openKey(suspect)));
+}
+
+/** A mirrored transaction has its coordinator at the source. Its copied marker or a failover ends it. */
+async function withoutMirrored(
+  calls: AdminCalls,
+  open: readonly HangingTransaction[],
+): Promise<HangingTransaction[]> {
+  const copies = new Set(open.filter(({ producerId }) => looksCopied(producerId)).map(({ topic }) => topic));
+  for (const name of copies) {
+    // For a user who may not read the settings, the id has to decide.
+    const [found] = await describeConfigs(calls, [{ type: "topic", name }], {}).catch(() => []);
+    const state = found?.configs.find((one) => one.name === mirrorSettings.state)?.value ?? "";
+    if (found !== undefined && !isCopy({ state })) copies.delete(name);
+  }
+  return open.filter(({ topic, producerId }) => !copies.has(topic) || !looksCopied(producerId));
 }
 
 async function allPartitions(calls: AdminCalls): Promise<TopicPartition[]> {

@@ -169,10 +169,11 @@ function directoryRecord(
 
 const producerIdBlockSize = 1_000;
 
-/** Gives each broker blocks of its own, so that no two producers get the same id. */
+/** Gives each broker its own blocks of positions (proto/producer-ids.ts), none of them below `lowest`. */
 export function decideAllocateProducerIds(
   image: MetadataImage,
   { nodeId, brokerEpoch }: AllocateProducerIdsRequest,
+  lowest = 0,
 ): ControllerDecision<AllocateProducerIdsResponse> {
   const fail = (errorCode: number): ControllerDecision<AllocateProducerIdsResponse> => ({
     records: [],
@@ -181,7 +182,7 @@ export function decideAllocateProducerIds(
   const broker = image.brokers.get(nodeId);
   if (broker === undefined) return fail(ErrorCode.BROKER_ID_NOT_REGISTERED);
   if (broker.epoch !== brokerEpoch) return fail(ErrorCode.STALE_BROKER_EPOCH);
-  const firstProducerId = image.nextProducerId;
+  const firstProducerId = Math.max(lowest, image.nextProducerId);
   const nextProducerId = firstProducerId + producerIdBlockSize;
   if (!Number.isSafeInteger(nextProducerId)) return fail(ErrorCode.UNKNOWN_SERVER_ERROR);
   return {

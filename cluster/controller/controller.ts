@@ -22,6 +22,7 @@ import type {
   SessionAnswer,
   SessionBeat,
 } from "../../proto/peer/peer-api.ts";
+import { positionAfterStart } from "../../proto/producer-ids.ts";
 import { Pace } from "../machine/pace.ts";
 import { ProposalQueue } from "../machine/proposal-queue.ts";
 import { MachineRuntime } from "../machine/runtime.ts";
@@ -108,6 +109,7 @@ export class Controller {
   #reported: MetadataImage = metadataMachine.initial;
   #pace: Pace;
   #epoch = -1;
+  #firstIdPosition: number | null = null;
   #rebalancedMs = 0;
   #isReplacing = false;
   #isHandingOver = false;
@@ -221,7 +223,10 @@ export class Controller {
 
   async allocateProducerIds(request: AllocateProducerIdsRequest): Promise<AllocateProducerIdsResponse> {
     try {
-      return await this.#propose((image) => decideAllocateProducerIds(image, request));
+      return await this.#propose((image) => {
+        this.#firstIdPosition ??= positionAfterStart(image.nextProducerId, this.#options.env.random.float());
+        return decideAllocateProducerIds(image, request, this.#firstIdPosition);
+      });
     } catch (error) {
       return { errorCode: asBrokerError(error).code, firstProducerId: -1, count: 0 };
     }

@@ -84,6 +84,7 @@ export interface MetadataImage {
   /** The topics that were deleted last, the oldest first. A broker that was away deletes only their logs. */
   readonly removedTopicIds: ReadonlySet<Uuid>;
   readonly configs: ReadonlyMap<ConfigKey, ReadonlyMap<string, string>>;
+  /** A position, which brokers turn into an id (proto/producer-ids.ts). */
   readonly nextProducerId: number;
   readonly features: ReadonlyMap<string, number>;
   /** By `aclKey`. */

@@ -3,6 +3,7 @@
 // partition waits for one of its eligible replicas. The lost brokers keep their replicas, so that
 // replacements with the same ids copy them.
 import { generationOf, perGeneration, startOf } from "../../proto/peer/generations.ts";
+import { positionAfterRecovery } from "../../proto/producer-ids.ts";
 import { type MetadataImage, machineOf, type PartitionImage } from "./image.ts";
 
 /**
@@ -20,7 +21,8 @@ export interface Recovery {
 }
 
 export function recoveredImage(image: MetadataImage, { generation, term, lostIds }: Recovery): MetadataImage {
-  const skipped = (generation - generationOf(image.end)) * perGeneration.epochs;
+  const generations = generation - generationOf(image.end);
+  const skipped = generations * perGeneration.epochs;
   const recover = (partition: PartitionImage): PartitionImage => ({
     ...partition,
     leader: -1,
@@ -34,7 +36,7 @@ export function recoveredImage(image: MetadataImage, { generation, term, lostIds
     ...image,
     end: startOf(generation),
     epoch: term,
-    nextProducerId: startOf(generation),
+    nextProducerId: positionAfterRecovery(image.nextProducerId, generations),
     brokers: new Map([...image.brokers].map(([id, broker]) => [id, { ...broker, fenced: true }])),
     topics: new Map(
       [...image.topics].map(([id, topic]) => [id, { ...topic, partitions: topic.partitions.map(recover) }]),

@@ -10,8 +10,9 @@ import { buildEndTransactionMarker } from "../../proto/batch/control.ts";
 import { batch as header } from "../../proto/batch/header.ts";
 import { validateProduced } from "../../proto/batch/validate.ts";
 import { BrokerError, ErrorCode, errorName } from "../../proto/errors.ts";
-import { isCopy, isReadOnly, producerIdShift, readOnlyText } from "../../proto/mirror.ts";
+import { isCopy, isReadOnly, readOnlyText } from "../../proto/mirror.ts";
 import type { PullPosition, TransactionEnd } from "../../proto/peer/peer-api.ts";
+import { looksCopied } from "../../proto/producer-ids.ts";
 import type { FollowerProcess } from "../log/purges.ts";
 import type { AppendedRange, ReplicaLog, RetentionLimits } from "../log/replica-log.ts";
 import { DelayedProduces } from "./delayed-produces.ts";
@@ -21,6 +22,7 @@ import {
   LeaderState,
   type ProposalOutcome,
 } from "./leader-state.ts";
+import { recheckSequence } from "./moved-producers.ts";
 import type { ReportedPosition } from "./remote-replica.ts";
 import type { RoleHost } from "./replica-context.ts";
 import { type TransactionGuard, TransactionGuards } from "./transaction-guards.ts";
@@ -72,6 +74,8 @@ const defaultProducerExpirationMs = 86_400_000;
 export class LeaderRole {
   readonly state: LeaderState;
   readonly log: ReplicaLog;
+  /** Where the log ended when the topic stopped being a copy; 0 unless that was during this leadership. */
+  copiedEnd = 0;
   readonly #host: RoleHost;
   readonly #produces = new DelayedProduces();
   readonly #senders = new Set<RecordSender>();
@@ -153,7 +157,9 @@ export class LeaderRole {
     if (options.acks === -1) this.requireMinIsr();
     if (options.origin !== "internal") {
       this.#validate(batch, options.allowsZstd ?? true);
-      const check = this.log.checkSequence(batch, 0, options.followsFailure);
+      const { config, context } = this.#host;
+      let check = this.log.checkSequence(batch, 0, options.followsFailure);
+      if (config.mirror !== undefined) check = recheckSequence(check, batch, this.log, context.codecs);
       // A producer must still learn that a batch was written before the topic became read-only.
       if (check.kind !== "duplicate") this.#requireWritable();
       if (check.kind === "refuse") throw this.#refusal(check, options.guard !== undefined);
@@ -289,8 +295,11 @@ export class LeaderRole {
   #takesMarker({ producerId }: TransactionEnd): boolean {
     const { mirror } = this.#host.config;
     if (!isReadOnly(mirror)) return true;
-    if (isCopy(mirror) && producerId >= producerIdShift) this.#requireWritable();
-    return this.log.producers().some((one) => one.producerId === producerId && one.transactionStart >= 0);
+    const isOpen = this.log
+      .producers()
+      .some((one) => one.producerId === producerId && one.transactionStart >= 0);
+    if (isOpen && isCopy(mirror) && looksCopied(producerId)) this.#requireWritable();
+    return isOpen;
   }
 
   /** Throws if the batch is invalid. Sets its timestamp if the topic uses LogAppendTime. */

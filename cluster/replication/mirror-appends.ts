@@ -5,7 +5,8 @@ import { buildEndTransactionMarker } from "../../proto/batch/control.ts";
 import { fingerprintOf } from "../../proto/batch/fingerprint.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { BrokerError, ProtocolError } from "../../proto/errors.ts";
-import { isCopy, producerIdShift } from "../../proto/mirror.ts";
+import { isCopy } from "../../proto/mirror.ts";
+import { isSurelyCopied, looksCopied } from "../../proto/producer-ids.ts";
 import { markerOf } from "../log/open-transactions.ts";
 import type { ProducerStatus } from "../log/replica-log.ts";
 import { offsetsPerSegmentMax } from "../log/retention.ts";
@@ -64,8 +65,18 @@ export class MirrorAppends {
     return bytes.length === 0 ? null : fingerprintOf(bytes, 0, this.#host.context.codecs);
   }
 
-  /** Aborts the open transactions of the source's producers. */
-  abortOpen(open = this.#open()): void {
+  /**
+   * Aborts the open transactions of the source's producers. One that may be local is spared: if it is not,
+   * `ottla cluster status` reports it as hanging.
+   */
+  abortCopied(): void {
+    const { generation = 0 } = this.#host.config;
+    const isCopied = ({ producerId, transactionStart }: ProducerStatus): boolean =>
+      transactionStart < this.#leader.copiedEnd || isSurelyCopied(producerId, generation);
+    this.#abort(this.#open().filter(isCopied));
+  }
+
+  #abort(open: readonly ProducerStatus[]): void {
     const { log, leaderEpoch } = this.#leader;
     const { codecs, clock } = this.#host.context;
     for (const { producerId, producerEpoch, coordinatorEpoch } of open) {
@@ -78,7 +89,7 @@ export class MirrorAppends {
   #open(): ProducerStatus[] {
     const { log } = this.#leader;
     if (log.lastStableOffset(log.end) === log.end && log.startOffset < log.end) return [];
-    return log.producers().filter((one) => one.transactionStart >= 0 && one.producerId >= producerIdShift);
+    return log.producers().filter((one) => one.transactionStart >= 0 && looksCopied(one.producerId));
   }
 
   #appendBatches(records: Uint8Array): void {
@@ -100,9 +111,10 @@ export class MirrorAppends {
     if (ended.length > offset - this.#leader.log.end)
       throw new BrokerError(
         "INVALID_TXN_STATE",
-        "the source has deleted the ends of open transactions; if this lasts, use `ottla mirror recover`",
+        "the source has deleted the ends of open transactions; if this lasts, `ottla mirror recover` " +
+          "empties the copy and starts again",
       );
-    this.abortOpen(ended);
+    this.#abort(ended);
     this.#bridgeTo(offset);
   }
 
@@ -131,7 +143,7 @@ function checkBatches(records: Uint8Array, logEnd: number): void {
 
 function contentProblem(records: Uint8Array, at: number): string | null {
   const producerId = batch.producerId(records, at);
-  if (producerId >= 0 && producerId < producerIdShift) return "its producer id is one of this cluster's";
+  if (producerId >= 0 && !looksCopied(producerId)) return "its producer id is one of this cluster's";
   if (![producerId, batch.nextOffset(records, at)].every(Number.isSafeInteger))
     return "its producer id or offset is 2^53 or more";
   try {

@@ -205,7 +205,7 @@ export class Partition implements RoleHost {
     const { mirror } = this.#config;
     if (this.#leader === null || mirror === undefined || isCopy(mirror)) return;
     try {
-      this.asMirror((appends) => appends.abortOpen());
+      this.asMirror((appends) => appends.abortCopied());
     } catch (error) {
       if (!(error instanceof BrokerError)) throw error;
     }
@@ -441,6 +441,7 @@ export class Partition implements RoleHost {
   /** Takes effect with the next `applyImage` or `clusterChanged`, together with the rest of the image. */
   setConfig(config: PartitionConfig): void {
     const becomesDurable = config.flushPolicy === "durable" && this.#config.flushPolicy === "os";
+    if (this.#leader !== null && isCopy(this.#config.mirror)) this.#leader.copiedEnd = this.#leader.log.end;
     this.#config = config;
     // Otherwise the high watermark would wait for the sync of the next append.
     if (becomesDurable && this.#offlineReason === null) this.#log?.requestSync();

@@ -37,6 +37,8 @@ export interface PartitionConfig {
   /** producer.id.expiration.ms; a day by default. */
   readonly producerExpirationMs?: number;
   readonly mirror?: Pick<TopicMirror, "state" | "sourceClusterId"> | undefined;
+  /** The cluster's generation (proto/peer/generations.ts); 0 if absent. */
+  readonly generation?: number;
 }
 
 export interface OpenedLog {

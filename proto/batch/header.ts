@@ -84,5 +84,6 @@ export const batch = {
   setLeaderEpoch: (bytes: Uint8Array, at: number, value: number): void => writeInt32(bytes, at + 12, value),
   setCrc: (bytes: Uint8Array, at: number, value: number): void => writeInt32(bytes, at + 17, value | 0),
   setAttributes: (bytes: Uint8Array, at: number, value: number): void => writeInt16(bytes, at + 21, value),
+  setProducerId: (bytes: Uint8Array, at: number, value: number): void => writeInt64(bytes, at + 43, value),
   setMaxTimestamp: (bytes: Uint8Array, at: number, value: number): void => writeInt64(bytes, at + 35, value),
 } as const;

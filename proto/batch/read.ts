@@ -162,3 +162,19 @@ export function plainRecords(bytes: Uint8Array, at: number, codecs: Codecs, isBo
     throw new BrokerError("CORRUPT_MESSAGE", `the ${name} records of the batch: ${(error as Error).message}`);
   }
 }
+
+/** Compares keys, values and headers. */
+export function haveSameContent(one: ReadRecord, other: ReadRecord): boolean {
+  const [left, right] = [one, other].map(({ key, value, headers }) => [
+    key,
+    value,
+    ...headers.flatMap((header) => [header.key, header.value]),
+  ]);
+  const isEqual = (part: unknown, at: number): boolean => {
+    const same = right![at];
+    return part instanceof Uint8Array && same instanceof Uint8Array
+      ? Buffer.compare(part, same) === 0
+      : part === same;
+  };
+  return left!.length === right!.length && left!.every(isEqual);
+}

@@ -28,6 +28,7 @@ import {
   schemasTopic,
 } from "../../cluster/metadata/schema-registry.ts";
 import type { PartitionConfig } from "../../cluster/replication/replication-deps.ts";
+import { generationOf } from "../../proto/peer/generations.ts";
 import type { TopicCompression } from "../compression/recompress.ts";
 import { rackAwareSelector } from "./broker-settings.ts";
 import type { NodeConfig } from "./node-config.ts";
@@ -188,6 +189,7 @@ export class TopicConfigs {
       producerExpirationMs: this.#config.producerExpirationMs,
       servesFromFollowers: this.#config.values.get("replica.selector.class") === rackAwareSelector,
       mirror: findMirror(this.#image(), topicName),
+      generation: generationOf(this.#image().end),
     };
   }
 

@@ -98,6 +98,7 @@ export function createTransactionCoordinator(options: {
     image,
     ledLog: (topicId, index) => ledLogOf(replicas, topicId, index),
     newProducerId: () => producerIds.take(),
+    isRecentId: (id) => producerIds.isRecent(id),
     writeMarkers: (id, request, limit) => markerWriter.send(id, request, limit),
   });
 }

@@ -138,7 +138,7 @@ export class Fixture {
         return noCoordinator();
       },
       groupSettings: () => coordinatorSettingsOf(config),
-      producerIds: new ProducerIds(controller),
+      producerIds: new ProducerIds(controller, "cluster"),
       transactions: {
         isLoading: false,
         init: refuse,

@@ -5,7 +5,6 @@ import type { Codecs } from "../../../base/ports/codecs.ts";
 import type { Log } from "../../../base/ports/log.ts";
 import type { Metrics } from "../../../base/ports/metrics.ts";
 import { BrokerError } from "../../../proto/errors.ts";
-import { generationOf } from "../../../proto/peer/generations.ts";
 import type { TxnMarkersRequest, TxnMarkersResponse, TxnPartition } from "../../../proto/peer/peer-api.ts";
 import { findTopic, type MetadataImage } from "../../metadata/image.ts";
 import { transactionsTopic } from "../../metadata/internal-topics.ts";
@@ -42,6 +41,8 @@ interface TransactionDeps {
   ledLog(topicId: string, partition: number): LedLog | null;
   /** Resolves with an id that no producer has. Rejects with BrokerError. */
   newProducerId(): Promise<number>;
+  /** False if the cluster may have been recovered or restored since it issued this producer id. */
+  isRecentId(id: number): boolean;
   /** Sends the request to a broker, which may be this one. */
   writeMarkers(
     nodeId: number,
@@ -121,7 +122,7 @@ export class TransactionCoordinator {
       loadTurns: new LoadTurns(clock),
       expirationMs: settings.expirationMs,
       newProducerId: () => deps.newProducerId(),
-      generation: () => generationOf(image().end),
+      isRecentId: (id) => deps.isRecentId(id),
     };
     this.#scheduleExpiry();
   }

@@ -4,7 +4,6 @@
 // Sources: KIP-98; KIP-360 (a producer resumes after an error); KIP-890 (the epoch rises with each
 // transaction); KAFKA-18019 (expired ids); Kafka, TransactionCoordinator and TransactionMetadata
 import { BrokerError } from "../../../proto/errors.ts";
-import { generationOf } from "../../../proto/peer/generations.ts";
 import type { TxnPartition } from "../../../proto/peer/peer-api.ts";
 import type { ProducerIdentity } from "../shard/coordinator-topic.ts";
 import { isEnding, isOver, noPartitions, type Transaction, type TxnPartitions } from "./transaction.ts";
@@ -55,7 +54,7 @@ export const reservedProducerId = 0;
 export function decideInit(
   current: Transaction | null,
   request: InitRequest,
-  { nowMs, newProducerId, generation = 0 }: Options & { readonly generation?: number },
+  { nowMs, newProducerId, isRecentId = () => true }: Options & { isRecentId?(id: number): boolean },
 ): Decided<ProducerIdentity> {
   const { transactionalId, timeoutMs, present } = request;
   if (current === null && present !== null && !isPlaceholder(present))
@@ -81,12 +80,8 @@ export function decideInit(
     updatedAtMs: nowMs,
     version: current?.version ?? 0,
   } as const;
-  // Before a recovery, lost coordinators may have given out later epochs of this producer id.
-  if (
-    current !== null &&
-    current.producerEpoch < epochMax &&
-    generationOf(current.producerId) >= generation
-  ) {
+  // A recovery or a restore can make the coordinator forget epochs that running producers still have.
+  if (current !== null && current.producerEpoch < epochMax && isRecentId(current.producerId)) {
     const { producerId, producerEpoch, previousProducerId } = current;
     const next = { ...empty, producerId, producerEpoch: producerEpoch + 1, previousProducerId };
     return { next, reply: done(next) };
@@ -108,7 +103,8 @@ function isPlaceholder({ producerId, producerEpoch }: ProducerIdentity): boolean
 function expired(transactionalId: string, { producerId }: ProducerIdentity): BrokerError {
   const text =
     `producer ${producerId} cannot resume: the transactional id "${transactionalId}" has expired ` +
-    "(transactional.id.expiration.ms), and a newer instance may have taken over; create a new producer";
+    "(transactional.id.expiration.ms) or was used on another cluster, and a newer instance may have " +
+    "taken over; create a new producer";
   return new BrokerError("PRODUCER_FENCED", text);
 }
 

@@ -56,8 +56,7 @@ export interface TransactionContext {
   readonly loadTurns: LoadTurns;
   readonly expirationMs: number;
   newProducerId(): Promise<number>;
-  /** The generation of the cluster (proto/peer/generations.ts). */
-  generation(): number;
+  isRecentId(id: number): boolean;
 }
 
 type TransactionStore = ShardStore<TransactionTable, TransactionRecord | null, undefined, TransactionRecord>;
@@ -127,7 +126,7 @@ export class TransactionShard implements Shard {
 
   async init(request: InitRequest): Promise<ProducerIdentity> {
     const { producerId, producerEpoch } = await this.#decide(request.transactionalId, (current, options) =>
-      decideInit(current, request, { ...options, generation: this.#context.generation() }),
+      decideInit(current, request, { ...options, isRecentId: this.#context.isRecentId }),
     );
     return { producerId, producerEpoch };
   }

@@ -60,6 +60,7 @@ export class TransactionFixture {
       image: () => this.#image(),
       ledLog: () => this.#ledLog,
       newProducerId: async () => ++this.#lastProducerId,
+      isRecentId: () => true,
       writeMarkers: (_, request) => this.#write(request),
     });
   }

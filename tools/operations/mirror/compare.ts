@@ -9,8 +9,8 @@ import type { TopicPartition } from "../../../client/topic-partition.ts";
 import { readTransactionMarker } from "../../../proto/batch/control.ts";
 import { fingerprintOf, isIntact, maybeSameBatch } from "../../../proto/batch/fingerprint.ts";
 import { batch } from "../../../proto/batch/header.ts";
-import { type ReadRecord, readRecords } from "../../../proto/batch/read.ts";
-import { producerIdShift } from "../../../proto/mirror.ts";
+import { haveSameContent, type ReadRecord, readRecords } from "../../../proto/batch/read.ts";
+import { copiedId } from "../../../proto/producer-ids.ts";
 import { type MirrorEnds, offsetsOf, partitionsOf } from "./ends.ts";
 import { type CursorBatch, LogCursor } from "./log-cursor.ts";
 import type { SurveyedTopic } from "./survey.ts";
@@ -219,7 +219,8 @@ class Pass {
       const side = one === undefined ? "copy" : "source";
       const { key, value } = (one ?? other)!;
       if (one !== undefined && other !== undefined) {
-        if (!areSame(one, other)) this.#differ(offset, "the two ends have different records");
+        if (one.timestamp !== other.timestamp || !haveSameContent(one, other))
+          this.#differ(offset, "the two ends have different records");
         this.#records++;
         this.#match(key);
       } else if (!this.#isCompacted) this.#differ(offset, `only the ${side} has a record`);
@@ -238,10 +239,11 @@ class Pass {
     for (let one = first; isNeeded(); one = null) {
       one ??= await this.#cursors[side].next();
       if (one === null) return;
-      if (isMarker(one.bytes))
-        for (const id of this.#open.keys())
-          if (Math.abs(id - batch.producerId(one.bytes, 0)) === (side === "copy" ? 0 : producerIdShift))
-            this.#open.delete(id);
+      const ended = batch.producerId(one.bytes, 0);
+      // On the way back, the source's batches are the copied ones.
+      const isEnded = (id: number): boolean =>
+        side === "copy" ? id === ended : id === copiedId(ended) || ended === copiedId(id);
+      if (isMarker(one.bytes)) for (const id of this.#open.keys()) if (isEnded(id)) this.#open.delete(id);
       if (one.outcome !== "aborted") for (const { key } of this.#recordsOf(one)) this.#match(key);
     }
   }
@@ -266,20 +268,4 @@ class Pass {
 /** Compaction can leave the batch of a marker empty. */
 function isMarker(bytes: Uint8Array): boolean {
   return batch.isControl(bytes, 0) && batch.recordCount(bytes, 0) > 0;
-}
-
-function areSame(one: ReadRecord, other: ReadRecord): boolean {
-  const [left, right] = [one, other].map(({ timestamp, key, value, headers }) => [
-    timestamp,
-    key,
-    value,
-    ...headers.flatMap((header) => [header.key, header.value]),
-  ]);
-  const isEqual = (part: unknown, at: number): boolean => {
-    const same = right![at];
-    return part instanceof Uint8Array && same instanceof Uint8Array
-      ? Buffer.compare(part, same) === 0
-      : part === same;
-  };
-  return left!.length === right!.length && left!.every(isEqual);
 }

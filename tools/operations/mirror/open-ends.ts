@@ -5,7 +5,7 @@ import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { describeProducers } from "../../../client/admin/open-transactions.ts";
 import type { TopicPartition } from "../../../client/topic-partition.ts";
 import { batch } from "../../../proto/batch/header.ts";
-import { producerIdShift } from "../../../proto/mirror.ts";
+import { copiedId } from "../../../proto/producer-ids.ts";
 import type { MirrorEnds } from "./ends.ts";
 import { LogCursor } from "./log-cursor.ts";
 import type { Write } from "./partition-copy.ts";
@@ -24,13 +24,13 @@ async function openAt(calls: AdminCalls, at: TopicPartition): Promise<Map<number
 export async function findContinuing(ends: MirrorEnds, at: TopicPartition, skip: Write): Promise<number[]> {
   const open = await openAt(ends.target, at);
   const all = [...open.keys()];
-  for (const id of (await openAt(ends.source, at)).keys()) open.delete(id + producerIdShift);
+  for (const id of (await openAt(ends.source, at)).keys()) open.delete(copiedId(id));
   const cursor = new LogCursor(ends.source, at, skip.end, skip.end);
   while (open.size > skip.end - skip.expectedEnd) {
     const bytes = (await cursor.next())?.bytes;
     if (bytes === undefined) break;
     if (batch.isTransactional(bytes, 0) && batch.recordCount(bytes, 0) > 0)
-      open.delete(batch.producerId(bytes, 0) + producerIdShift);
+      open.delete(copiedId(batch.producerId(bytes, 0)));
   }
   return all.filter((id) => !open.has(id));
 }
@@ -55,7 +55,7 @@ export async function findUndecidable(
     // An emptied marker counts as a gap.
     if (batch.isControl(one.bytes, 0) && batch.recordCount(one.bytes, 0) === 0) continue;
     intactEnd = Math.max(intactEnd, one.end);
-    const id = batch.producerId(one.bytes, 0) + producerIdShift;
+    const id = copiedId(batch.producerId(one.bytes, 0));
     if (one.base >= (open.get(id) ?? end)) open.delete(id);
   }
   return null;

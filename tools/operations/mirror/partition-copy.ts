@@ -7,10 +7,11 @@
 import type { Codecs } from "../../../base/ports/codecs.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import { fingerprintOf, isIntact, maybeSameBatch } from "../../../proto/batch/fingerprint.ts";
-import { batch, writeInt64 } from "../../../proto/batch/header.ts";
+import { batch } from "../../../proto/batch/header.ts";
 import { renewCrc, verifyCrc, wholeBatchBytes } from "../../../proto/batch/walk.ts";
 import type { ResponseOf } from "../../../proto/kafka/apis.ts";
-import { producerIdShift, type TopicMirror } from "../../../proto/mirror.ts";
+import type { TopicMirror } from "../../../proto/mirror.ts";
+import { copiedId } from "../../../proto/producer-ids.ts";
 
 export interface MirroredTopic {
   readonly name: string;
@@ -45,7 +46,6 @@ export type TroubleKind = "transient" | "suspected" | "certain";
 const retryMinMs = 50;
 const retryMaxMs = 2_000;
 const magicAt = 16;
-const producerIdAt = 43;
 
 export class PartitionCopy {
   topic: FollowedTopic;
@@ -212,11 +212,11 @@ export class PartitionCopy {
       if (producerId < 0) continue;
       // A new checksum must not hide damage. The target verifies the batches that keep theirs.
       requireCrc(records, at, codecs);
-      if (!Number.isSafeInteger(producerId + producerIdShift))
+      if (!Number.isSafeInteger(copiedId(producerId)))
         throw new Error(
           `offset ${next - 1} has a producer id of 2^53 or more; copy this topic with MirrorMaker`,
         );
-      writeInt64(records, at + producerIdAt, producerId + producerIdShift);
+      batch.setProducerId(records, at, copiedId(producerId));
       renewCrc(records, at, codecs);
     }
     return next;
