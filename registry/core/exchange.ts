@@ -54,5 +54,5 @@ export interface RegistryDeps {
   /** For `/v1/metadata/id`. */
   readonly clusterId: () => string;
   /** The highest id that may have been given out although the log lacks it. Default: 0. */
-  readonly highestLostId?: () => number;
+  readonly highestLostId?: (highestKnown: number) => number;
 }

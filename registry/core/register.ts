@@ -126,7 +126,8 @@ function* addVersion(route: RouteContext, candidate: Candidate, wanted: number |
   const known =
     listed(state.guids.get(guid)).find((each) => isSameContent(each, content)) ??
     (yield* candidate.findTwin(listed(state.sketches.get(sketchOf(content, context))), content));
-  const highestId = Math.max(state.highestIds.get(context) ?? 0, route.deps.highestLostId?.() ?? 0);
+  const highestKnown = state.highestIds.get(context) ?? 0;
+  const highestId = Math.max(highestKnown, route.deps.highestLostId?.(highestKnown) ?? 0);
   const id = known?.id ?? after(highestId, "id");
   const deleted = versionsOf(state, subject, true).filter((each) => each.isDeleted && each.schema.id === id);
   const referred = new Set(referrersOf(state, deleted).flatMap(({ schema }) => referredPlaces(schema)));

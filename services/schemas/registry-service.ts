@@ -4,6 +4,8 @@
 
 import { InvariantError } from "../../base/assert.ts";
 import { sleep, waitForChange, withTimeout } from "../../base/with-timeout.ts";
+import { findMirror, type MetadataImage } from "../../cluster/metadata/image.ts";
+import { schemasTopic } from "../../cluster/metadata/schema-registry.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { generationOf, perGeneration } from "../../proto/peer/generations.ts";
 import type { SchemaWriteRequest } from "../../proto/peer/peer-api.ts";
@@ -30,6 +32,15 @@ const requestTimeoutMs = 5_000;
 /** For the leader's response to arrive. */
 const forwardMarginMs = 500;
 const forbidden = 40301;
+const idsPerMove = 10_000;
+
+/** Producers that keep running still use the ids that a recovery or a failover has lost. */
+function highestLostId(image: MetadataImage, highestKnown: number): number {
+  const { schemaIds } = perGeneration;
+  const start = schemaIds * Math.max(generationOf(image.end), Math.floor(highestKnown / schemaIds));
+  const mirror = findMirror(image, schemasTopic);
+  return mirror?.state === "FAILED_OVER" ? start + ((mirror.origins.length * idsPerMove) % schemaIds) : start;
+}
 
 export class RegistryService {
   readonly view: SchemaView;
@@ -47,7 +58,7 @@ export class RegistryService {
     const decisions = new SlicedDecisions(env, {
       md5: (data) => env.hashes.hash("md5", data),
       clusterId: () => directories.clusterId,
-      highestLostId: () => generationOf(metadata.image.end) * perGeneration.schemaIds,
+      highestLostId: (highestKnown) => highestLostId(metadata.image, highestKnown),
     });
     this.decisions = decisions;
     const view = new SchemaView({ ...deps, decisions }, (request) => this.leader.read(request));
