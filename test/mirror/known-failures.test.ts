@@ -3,7 +3,7 @@ import { expect, it, vi } from "vitest";
 import { forEachAtOnce } from "../../base/for-each-at-once.ts";
 import { tryListOffsets } from "../../client/admin/group-offsets.ts";
 import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import { copiedOffsetEpoch, producerIdShift } from "../../proto/mirror.ts";
+import { copiedOffsetEpoch } from "../../proto/mirror.ts";
 import { syncAcls } from "../../tools/operations/mirror/acl-sync.ts";
 import { everything } from "../../tools/operations/mirror/selection.ts";
 import { surveyTopics } from "../../tools/operations/mirror/survey.ts";
@@ -33,13 +33,12 @@ async function withRecords(options: Parameters<typeof TwoClusters.start>[0] = {}
 const deleteBefore = (cluster: VirtualBrokers, before: number) =>
   cluster.run(cluster.admin.deleteRecords([{ topic: "t", partition: 0, before }]));
 
-it("1. a new producer with the id of a copied one loses nothing", async () => {
+it("1. the first producer after a failover is not taken for a copied one", async () => {
   const { pair, target } = await withRecords();
   await pair.mirrorOnce();
   await pair.failOver();
   await write(target, ["d"]);
-  const [copied, local] = replicasOf(target)[0]!.producers();
-  expect(copied!.producerId - producerIdShift).toBe(local!.producerId);
+  expect(replicasOf(target)[0]!.producers()).toHaveLength(2);
   expect(await read(target)).toEqual(["0:a", "1:b", "2:c", "3:d"]);
 });
 
@@ -77,7 +76,7 @@ it("4. neither a restarted nor a late mirror rewinds a group that has moved", as
   await commit(target, 3);
   await restart(target);
   await pair.mirrorOnce();
-  await expect(pair.promote()).rejects.toThrow(/offsets of g are not copied.*--exclude-groups/);
+  await expect(pair.promote()).rejects.toThrow(/offsets of group g in t are not copied.*--exclude-groups/);
   await pair.promote({ excludeGroups: ["g"] });
   const late = { topic: "t", partition: 0, offset: 0, leaderEpoch: copiedOffsetEpoch.running };
   await expect(pair.run(target.admin.alterGroupOffsets("other", [late]))).rejects.toThrow("POLICY_VIOLATION");

@@ -70,7 +70,7 @@ it("promotes once the workers have stopped, with the settings of groups that are
   await pair.run(member.acknowledge("accept", 1));
   await pair.run(member.leave());
   const early = await joined(target);
-  await expect(pair.promote()).rejects.toThrow("have members or commits here");
+  await expect(pair.promote()).rejects.toThrow("while it has members here");
   await pair.run(early.leave());
   expect([(await pair.promote()).groups, await starts(target)]).toEqual([1, [2]]);
   const [found] = await pair.run(target.admin.describeConfigs([subject]));

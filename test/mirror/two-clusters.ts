@@ -10,7 +10,8 @@ import { failOver, planFailover } from "../../tools/operations/mirror/failover.t
 import { Mirror } from "../../tools/operations/mirror/mirror.ts";
 import { describeMirrors } from "../../tools/operations/mirror/mirror-calls.ts";
 import { Promotion, type PromotionOptions } from "../../tools/operations/mirror/promote.ts";
-import { planRecovery, recoverTopic } from "../../tools/operations/mirror/recover.ts";
+import { recoverTopic } from "../../tools/operations/mirror/recover.ts";
+import { beginRecovery } from "../../tools/operations/mirror/recovery-guard.ts";
 import { everything, type Selection } from "../../tools/operations/mirror/selection.ts";
 import { surveyTopics } from "../../tools/operations/mirror/survey.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
@@ -117,16 +118,24 @@ export class TwoClusters {
     return await this.run(compareTopic(this.ends, topics[0]!));
   }
 
-  /** Returns the values that were saved, or null if the topic continues in place. */
-  async recover(): Promise<(string | null)[] | null> {
-    const survey = await this.run(planRecovery(this.ends, []));
+  /** Returns the values that were saved, or null if all topics continue in place. */
+  async recover(topics: readonly string[] = [], force = false): Promise<(string | null)[] | null> {
+    const onMessage = (message: string): void => void this.messages.push(message);
+    const { survey, inUse } = await this.run(
+      beginRecovery(this.ends, { topics, executes: true, force, onMessage }),
+    );
     const saved: (string | null)[] = [];
-    const recovering = recoverTopic(this.ends, survey.topics[0]!, survey, {
-      async save(batches) {
-        for await (const records of batches) saved.push(...records.map(({ value }) => text(value)));
-      },
-    });
-    return (await this.run(recovering)) && saved;
+    let isInPlace = true;
+    for (const topic of survey.topics) {
+      const recovering = recoverTopic(this.ends, topic, survey, {
+        async save(batches) {
+          for await (const records of batches) saved.push(...records.map(({ value }) => text(value)));
+        },
+      });
+      if (await this.run(recovering)) isInPlace = false;
+    }
+    if (inUse.length > 0) throw new Error(`in use: ${inUse}`);
+    return isInPlace ? null : saved;
   }
 }
 

@@ -1,8 +1,11 @@
 // shell: serves the offset requests for the groups of one shard, and deletes offsets that have expired or
 // whose topic was deleted.
+
 import { BrokerError } from "../../../proto/errors.ts";
 import { consumerProtocolType } from "../../../proto/kafka/consumer-protocol.ts";
+import { isCopy } from "../../../proto/mirror.ts";
 import type { TransactionEnd } from "../../../proto/peer/peer-api.ts";
+import { findMirror } from "../../metadata/image.ts";
 import type { ClassicHandler } from "../classic/classic-handler.ts";
 import type { ClassicSender } from "../classic/sync.ts";
 import { deleteConsumerGroup } from "../consumer/describe.ts";
@@ -11,6 +14,7 @@ import { isSubscribed } from "../consumer/subscriptions.ts";
 import type { GroupContext, GroupStore } from "../group-store.ts";
 import type { ProducerIdentity } from "../shard/coordinator-topic.ts";
 import type { GroupImage, WrittenRecord } from "../state/group-image.ts";
+import { isCopiedEpoch } from "./copied-offsets.ts";
 import {
   type CommitTopics,
   commitOffsets,
@@ -73,10 +77,23 @@ export class OffsetHandler {
   /** Resolves when the offsets are committed to the log. */
   async commit(groupId: string, request: CommitRequest): Promise<OffsetResults[]> {
     this.#store.requireLoaded();
-    this.#checkSender(groupId, request, false);
+    if (!this.#isCopyOfUnreadTopics(groupId, request)) this.#checkSender(groupId, request, false);
     const { records, results } = this.#recordsOf(groupId, request);
     await this.#store.commitOffsets(records);
     return results;
+  }
+
+  /** A group that moves in stages has members here while a mirror still copies its other topics' offsets. */
+  #isCopyOfUnreadTopics(groupId: string, { generation, topics }: CommitRequest): boolean {
+    if (generation >= 0) return false;
+    const isCopied = ({ name, partitions }: CommitTopics[number]): boolean =>
+      partitions.every(({ committedLeaderEpoch }) => isCopiedEpoch(committedLeaderEpoch)) &&
+      isCopy(findMirror(this.#context.image(), name));
+    if (topics.length === 0 || !topics.every(isCopied)) return false;
+    const group = this.#store.group(groupId)?.consumer ?? this.#classic.find(groupId);
+    if (!group?.members.size) return false;
+    const isRead = this.#subscriptionOf(groupId);
+    return !topics.some(({ name }) => isRead(name));
   }
 
   #recordsOf(groupId: string, { topics, retentionTimeMs }: CommitRequest): ReturnType<typeof commitOffsets> {

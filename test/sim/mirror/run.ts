@@ -9,7 +9,8 @@ import { compareTopic, differenceText } from "../../../tools/operations/mirror/c
 import type { MirrorEnds } from "../../../tools/operations/mirror/ends.ts";
 import { failOver, planFailover } from "../../../tools/operations/mirror/failover.ts";
 import { Promotion } from "../../../tools/operations/mirror/promote.ts";
-import { planRecovery, recoverTopic, type SaveRecords } from "../../../tools/operations/mirror/recover.ts";
+import { recoverTopic, type SaveRecords } from "../../../tools/operations/mirror/recover.ts";
+import { beginRecovery } from "../../../tools/operations/mirror/recovery-guard.ts";
 import { surveyTopics } from "../../../tools/operations/mirror/survey.ts";
 import { CheckCounts } from "../invariants.ts";
 import { copyOf, put } from "../operator/disks.ts";
@@ -305,7 +306,13 @@ export class MirrorRun {
       const ranges = await this.#command("recover", async (ends) => {
         // An interrupted recovery may have deleted the topic, which the mirror then creates.
         if ((await surveyTopics(ends, (one) => one === name)).topics[0]?.action === "create") return [];
-        const survey = await planRecovery(ends, [name]);
+        // The old cluster may have been written last, if the failover was a mistake.
+        const { survey } = await beginRecovery(ends, {
+          topics: [name],
+          executes: true,
+          force: true,
+          onMessage: () => {},
+        });
         const topic = survey.topics[0]!;
         const save: SaveRecords = async (batches) => {
           const saved = (await Array.fromAsync(batches)).flat();

@@ -57,7 +57,8 @@ const actionTexts: Readonly<Record<string, string>> = {
   copy: "continue",
 };
 
-function planText({ topics, groups, repeats, acls, freeBytes, leftBehind, conflicts }: MirrorPlan): string {
+function planText(planned: MirrorPlan): string {
+  const { topics, groups, repeats, differences, acls, freeBytes, leftBehind, conflicts } = planned;
   const sum = (of: "partitions" | "offsets" | "bytes"): number =>
     topics.reduce((all, one) => all + (one[of] ?? 0), 0);
   const size =
@@ -79,7 +80,7 @@ function planText({ topics, groups, repeats, acls, freeBytes, leftBehind, confli
       `groups: ${someOf(groups, 10) || "none"}`,
       `ACLs: ${acls}`,
     ]),
-    listText("After a move", repeats),
+    listText("After a move", [...differences, ...repeats]),
     listText("Left behind", leftBehind),
     listText("Conflicts", conflicts),
   ]

@@ -7,12 +7,8 @@ import { onStopSignal } from "../../../base/real/stop-signals.ts";
 import { someOf } from "../../operations/mirror/ends.ts";
 import { failOver, planFailover } from "../../operations/mirror/failover.ts";
 import { Promotion } from "../../operations/mirror/promote.ts";
-import {
-  findDivergence,
-  planRecovery,
-  recoverTopic,
-  type SavedRecord,
-} from "../../operations/mirror/recover.ts";
+import { findDivergence, recoverTopic, type SavedRecord } from "../../operations/mirror/recover.ts";
+import { beginRecovery } from "../../operations/mirror/recovery-guard.ts";
 import { summaryOf } from "../../operations/mirror/summary.ts";
 import { duration, type ExecuteOptions, isExecuted, notExecuted, withExecute } from "../options/options.ts";
 import { countText } from "../output/amounts.ts";
@@ -34,6 +30,7 @@ interface PromoteFlags extends TakeOverFlags, SourceFlags {
 
 interface RecoverFlags extends TakeOverFlags, SourceFlags {
   saveTo: string;
+  force?: boolean;
 }
 
 export function addTakeOverCommands(mirror: Command): void {
@@ -47,7 +44,7 @@ export function addTakeOverCommands(mirror: Command): void {
       });
   withSource(withTopics("promote", "all topics that are mirrored from this source"))
     .description("finish a planned move: copy the rest, and make the topics writable here")
-    .option("--exclude-groups <patterns>", "groups that stay at the source, or have moved already", patterns)
+    .option("--exclude-groups <patterns>", "groups whose offsets in these topics are not copied", patterns)
     .option(
       "--quiet-for <duration>",
       "how long Apache Kafka must have taken no records (default: 2s)",
@@ -62,9 +59,12 @@ export function addTakeOverCommands(mirror: Command): void {
   withTopics("failover", "all mirrored topics")
     .description("make the topics writable as they are, because the source is gone")
     .action(failover);
-  withSource(withTopics("recover", "all topics that have failed, or whose copies have taken over"))
+  withSource(
+    withTopics("recover", "all topics that have failed, or that a failover or its rehearsal has left behind"),
+  )
     .description("mirror failed or diverged topics again, after saving the records that the source lacks")
     .option("--save-to <folder>", "where to save those records", "diverged-records")
+    .option("--force", "also take topics that are in use here, and empty them if they have diverged")
     .action(recover);
 }
 
@@ -89,6 +89,7 @@ async function promote(topics: string[], flags: PromoteFlags): Promise<void> {
     const finish = (text: string, facts: object = {}): void =>
       flags.json ? printJson({ topics: names, leftBehind, executed: executes, ...facts }) : print(text);
     if (names.length === 0) return finish("these topics are writable here already");
+    for (const text of await promotion.groupWarnings()) onMessage(`warning: ${text}`);
     if (!executes) {
       const problem = await promotion.consumerProblem();
       const repeats = await promotion.repeats();
@@ -151,8 +152,11 @@ async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
   const executes = isExecuted(flags);
   const results: object[] = [];
   const intact: string[] = [];
-  await withEnds(flags, async (ends) => {
-    const survey = await planRecovery(ends, topics);
+  const onMessage = (text: string): void => progress(visible(text));
+  const inUse = await withEnds(flags, async (ends) => {
+    const options = { topics, executes, force: flags.force ?? false, onMessage };
+    const { survey, inUse, isIncomplete } = await beginRecovery(ends, options);
+    if (isIncomplete && (executes || survey.topics.length === 0)) process.exitCode = 1;
     const report = shareReporter();
     for (const topic of survey.topics) {
       const onProgress = (share: number): void => report(`comparing ${topic.name}`, share);
@@ -177,8 +181,10 @@ async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
       else if (executes) print(`${topic.name}: emptied; records saved to ${file}: ${countText(saved)}`);
       else print(`${topic.name}: would be emptied; offsets to save to ${file}: ${offsets}`);
     }
+    return inUse;
   });
-  if (flags.json) return printJson({ topics: results, executed: executes });
+  if (flags.json) return printJson({ topics: results, inUse, executed: executes });
+  if (results.length === 0) return;
   if (intact.length > 0) print(`nothing to save or delete: ${someOf(intact)}`);
   progress(executes ? "`ottla mirror run` now copies these topics" : notExecuted);
 }

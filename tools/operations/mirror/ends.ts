@@ -30,6 +30,8 @@ export function connectEnd(env: ClientEnv, connection: ConnectionConfig): AdminC
 
 export interface ClusterTopics {
   readonly clusterId: string;
+  /** The brokers' "host:port". */
+  readonly addresses: readonly string[];
   /** By name, without the internal ones. */
   readonly topics: ReadonlyMap<string, ListedTopic>;
   /** False if some groups have no coordinator, and so are missing from every list. */
@@ -45,7 +47,8 @@ export async function clusterTopics(calls: AdminCalls): Promise<ClusterTopics> {
       topics.set(name, { name, topicId, partitions: partitions.length });
   const offsets = response.topics.find(({ name }) => name === "__consumer_offsets")?.partitions ?? [];
   const listsAllGroups = offsets.every(({ leaderId }) => leaderId >= 0);
-  return { clusterId: response.clusterId ?? "", topics, listsAllGroups };
+  const addresses = response.brokers.map(({ host, port }) => `${host}:${port}`);
+  return { clusterId: response.clusterId ?? "", addresses, topics, listsAllGroups };
 }
 
 export function partitionsOf(topics: readonly Omit<ListedTopic, "topicId">[]): TopicPartition[] {

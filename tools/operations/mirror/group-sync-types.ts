@@ -21,8 +21,6 @@ export interface GroupSyncResult {
   readonly groups: string[];
   /** Those whose offsets differed. */
   readonly changed: string[];
-  /** Those whose offsets still differ, because they have members or commits at the target. */
-  readonly kept: string[];
   readonly problems: string[];
   /** What share groups will repeat, and which of their settings are not copied. */
   readonly notes: string[];

@@ -2,6 +2,7 @@
 // the target's coordinators protect the offsets of groups that have moved (copied-offsets.ts).
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import { messageOf } from "../../../base/message-of.ts";
+import { typedCommand } from "../../../base/shell-command.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { type GroupListing, listGroups, tryDescribeGroups } from "../../../client/admin/group-calls.ts";
 import { alterGroupOffsets, type GroupOffset, tryListOffsets } from "../../../client/admin/group-offsets.ts";
@@ -9,9 +10,12 @@ import { hasBrokerCode, hasClientCode } from "../../../client/errors.ts";
 import { metadataForCopy } from "../../../client/group/start-mark.ts";
 import { type TopicPartition, topicPartitionKey } from "../../../client/topic-partition.ts";
 import { copiedOffsetEpoch } from "../../../proto/mirror.ts";
-import { type MirrorEnds, someOf } from "./ends.ts";
+import type { MirrorEnds } from "./ends.ts";
 import type { GroupSyncOptions, GroupSyncResult } from "./group-sync-types.ts";
 import { repeatsOf, shareStarts, syncShareGroups } from "./share-sync.ts";
+
+/** What a group has at the target that protects its offsets. */
+type Refusal = "members" | "commits";
 
 const groupsPerStep = 200;
 const commitsAtOnce = 32;
@@ -34,7 +38,7 @@ export async function syncGroups(ends: MirrorEnds, options: GroupSyncOptions): P
   const listed = new Set(committingIds(selected));
   const local = scope === "changes" ? [] : await selectedGroups(ends.target, isSelected);
   const ids = [...new Set([...listed, ...committingIds(local)])];
-  const result: GroupSyncResult = { groups: [], changed: [], kept: [], problems: [], notes: [] };
+  const result: GroupSyncResult = { groups: [], changed: [], problems: [], notes: [] };
   const there = await tryListOffsets(ends.source, ids, {
     keepsMarks: true,
     requireStable: scope === "final",
@@ -80,7 +84,7 @@ async function syncGroup(
 ): Promise<void> {
   const leaderEpoch = scope === "final" ? copiedOffsetEpoch.final : copiedOffsetEpoch.running;
   const topicIds = new Map([...there, ...here].map(({ topic }) => [topic, topicIdOf(topic)]));
-  const commit = async (offsets: readonly GroupOffset[]): Promise<boolean> => {
+  const commit = async (offsets: readonly GroupOffset[]): Promise<Refusal | null> => {
     try {
       await alterGroupOffsets(
         target,
@@ -88,9 +92,10 @@ async function syncGroup(
         offsets.map((one) => ({ ...one, leaderEpoch })),
         topicIds,
       );
-      return true;
+      return null;
     } catch (error) {
-      if (hasBrokerCode(error, "POLICY_VIOLATION") || hasBrokerCode(error, "NON_EMPTY_GROUP")) return false;
+      if (hasBrokerCode(error, "POLICY_VIOLATION")) return "commits";
+      if (hasBrokerCode(error, "NON_EMPTY_GROUP")) return "members";
       throw error;
     }
   };
@@ -111,7 +116,12 @@ async function syncGroup(
     });
   }
   if (changed.length + same.length > 0) result.groups.push(groupId);
-  if (changed.length > 0) ((await commit(changed)) ? result.changed : result.kept).push(groupId);
+  if (changed.length > 0) result.changed.push(groupId);
+  // A refusal does not say which topics it is about.
+  for (const [topic, offsets] of (await commit(changed)) ? Map.groupBy(changed, (one) => one.topic) : []) {
+    const refusal = await commit(offsets);
+    if (refusal !== null) result.problems.push(refusalText(groupId, topic, refusal));
+  }
   if (scope !== "changes")
     await commit([
       ...(scope === "final" ? same : []),
@@ -119,19 +129,44 @@ async function syncGroup(
     ]);
 }
 
-export function keptText(kept: readonly string[]): string {
+/** No remedy touches the group's offsets in other topics, which may have moved here already. */
+function refusalText(groupId: string, topic: string, refusal: Refusal): string {
+  const start = `the offsets of group ${groupId} in ${topic} are not copied, because it has ${refusal} here`;
+  if (refusal === "members") return `${start}. Stop its consumers here until ${topic} is promoted`;
+  const group = typedCommand([groupId]);
   return (
-    `the offsets of ${someOf(kept)} are not copied, because they have members or commits here. If a group ` +
-    "is meant to run here, add it to --exclude-groups; otherwise stop and delete it here"
+    `${start}. To resume where it is at the source, run \`ottla group delete-offsets ${group} --topic ` +
+    `${topic}\`. To resume where it is here, promote ${topic} alone with --exclude-groups ${group}`
   );
 }
 
-/** The groups with offsets in these topics, those that are reading them now, and what a move would repeat. */
+export interface GroupsOfTopics {
+  /** The groups with offsets in these topics. */
+  readonly all: string[];
+  /** Those that are reading them now. */
+  readonly active: string[];
+  readonly shared: string[];
+  /** Those that use Kafka's `streams` protocol (KIP-1071). */
+  readonly streams: string[];
+  /** By group: all the topics in which it has offsets. */
+  topicsOf(): Promise<Map<string, string[]>>;
+  /** What share groups would run again after a move. */
+  repeats(): Promise<string[]>;
+}
+
+export function streamsProtocolTexts(ids: readonly string[]): string[] {
+  return ids.map(
+    (id) =>
+      `group ${id} uses Kafka's streams protocol, which Ottla lacks. Start it here with ` +
+      "group.protocol=classic; its offsets are copied",
+  );
+}
+
 export async function groupsOfTopics(
   calls: AdminCalls,
   topics: ReadonlySet<string>,
   isSelected: (groupId: string) => boolean,
-): Promise<{ all: string[]; active: string[]; shared: string[]; repeats(): Promise<string[]> }> {
+): Promise<GroupsOfTopics> {
   const listed = await selectedGroups(calls, isSelected);
   const offsets = await tryListOffsets(calls, committingIds(listed));
   const concerns = ({ topic }: TopicPartition): boolean => topics.has(topic);
@@ -140,6 +175,15 @@ export async function groupsOfTopics(
   );
   const starts = await shareStarts(calls, listed, concerns);
   all.push(...starts.keys());
+  const topicsOf = async (): Promise<Map<string, string[]>> => {
+    const found = new Map<string, readonly TopicPartition[] | Error>([
+      ...offsets,
+      ...(await shareStarts(calls, listed, () => true)),
+    ]);
+    const namesIn = (rows: readonly TopicPartition[] | Error = []): string[] =>
+      rows instanceof Error ? [] : [...new Set(rows.map(({ topic }) => topic))];
+    return new Map(all.map((id) => [id, namesIn(found.get(id))]));
+  };
   const running = listed.filter(({ state }) => state !== "Empty" && state !== "Dead");
   const described = await tryDescribeGroups(
     calls,
@@ -156,6 +200,10 @@ export async function groupsOfTopics(
     all: all.sort(),
     active: active.map(([id]) => id).sort(),
     shared: [...starts.keys()].sort(),
+    streams: listed
+      .filter(({ type, groupId }) => type === "streams" && all.includes(groupId))
+      .map(({ groupId }) => groupId),
+    topicsOf,
     repeats: () => repeatsOf(calls, starts),
   };
 }

@@ -11,8 +11,9 @@ import { syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
 import { Copier, isSameCopy } from "./copier.ts";
 import { type MirrorEnds, someOf } from "./ends.ts";
-import { keptText, syncGroups } from "./group-sync.ts";
+import { syncGroups } from "./group-sync.ts";
 import { LateWrites } from "./late-writes.ts";
+import { LiveRegistry } from "./live-registry.ts";
 import { changeOf, describeMirrors, tryAlterMirrors } from "./mirror-calls.ts";
 import type { FollowedTopic, MirroredTopic, PartitionCopy } from "./partition-copy.ts";
 import { notesFor } from "./process-notes.ts";
@@ -50,17 +51,20 @@ export class Mirror {
   readonly #findings = new Map<string, Findings>();
   readonly #failingSinceMs = new Map<string, number>();
   readonly #progress = new WeakMap<readonly PartitionCopy[], TopicProgress>();
+  readonly #registry: LiveRegistry;
   #survey: Survey;
   #rounds = 0;
   #sweptMs: number;
 
   /** Rejects if a cluster is unusable, or the schemas conflict. Later failures are retried and reported. */
   static async start(ends: MirrorEnds, options: MirrorOptions): Promise<Mirror> {
-    const survey = await surveyTopics(ends, topicFilter(options.selection));
+    const { selection } = options;
+    const registry = new LiveRegistry();
+    const survey = await registry.spare(ends, await surveyTopics(ends, topicFilter(selection)), selection);
     const schemas = survey.topics.find(({ name, action }) => name === schemasTopic && action === "conflict");
     const isNew = !survey.topics.some(({ action }) => action === "copy");
     if (schemas !== undefined && isNew) throw new Error(`topic ${schemasTopic}: ${schemas.reason}`);
-    const mirror = new Mirror(ends, options, survey);
+    const mirror = new Mirror(ends, options, survey, registry);
     try {
       // This shows at once whether the target accepts a mirror from this user.
       await mirror.#report();
@@ -83,7 +87,8 @@ export class Mirror {
     return mirror;
   }
 
-  private constructor(ends: MirrorEnds, options: MirrorOptions, survey: Survey) {
+  private constructor(ends: MirrorEnds, options: MirrorOptions, survey: Survey, registry: LiveRegistry) {
+    this.#registry = registry;
     this.#ends = ends;
     this.#options = options;
     this.#survey = survey;
@@ -128,7 +133,9 @@ export class Mirror {
   }
 
   async #resurvey(earlier: Survey | undefined): Promise<Survey> {
-    const survey = await surveyTopics(this.#ends, topicFilter(this.#options.selection), earlier);
+    const { selection } = this.#options;
+    const found = await surveyTopics(this.#ends, topicFilter(selection), earlier);
+    const survey = await this.#registry.spare(this.#ends, found, selection);
     for (const end of ["source", "target"] as const)
       if (survey[end].clusterId !== this.#survey[end].clusterId)
         throw new Error(
@@ -185,7 +192,7 @@ export class Mirror {
     if (this.copier.topics.size === 0) return {};
     const nowMs = this.#ends.env.clock.monotonicMs();
     const isSweep = nowMs - this.#sweptMs >= groupSweepMs;
-    const { kept, problems, notes } = await syncGroups(this.#ends, {
+    const { problems, notes } = await syncGroups(this.#ends, {
       isSelected: groupFilter(this.#options.selection),
       excludeSettings: this.#options.selection.excludeSettings,
       scope: isSweep ? "all" : "changes",
@@ -197,7 +204,7 @@ export class Mirror {
       },
     });
     if (isSweep) this.#sweptMs = nowMs;
-    return { problems: kept.length === 0 ? problems : [...problems, keptText(kept)], notes };
+    return { problems, notes };
   }
 
   /**

@@ -6,12 +6,15 @@ import { describeLogDirs, type LogDirDescription } from "../../../client/admin/r
 import { describeUsers } from "../../../client/admin/user-calls.ts";
 import { topicPartitionKey } from "../../../client/topic-partition.ts";
 import { planAcls } from "./acl-sync.ts";
-import { type MirrorEnds, offsetSums, someOf } from "./ends.ts";
-import { groupsOfTopics } from "./group-sync.ts";
+import { brokerDifferences } from "./broker-differences.ts";
+import { type ListedTopic, type MirrorEnds, offsetSums, someOf } from "./ends.ts";
+import { groupsOfTopics, streamsProtocolTexts } from "./group-sync.ts";
+import { LiveRegistry } from "./live-registry.ts";
 import { groupFilter, type Selection, topicFilter } from "./selection.ts";
 import { surveyTopics, type TopicAction, topicsLeft } from "./survey.ts";
 import { copiedSettings } from "./topic-settings.ts";
 import { isFollowed, isStarting } from "./topic-sync.ts";
+import { readersByTopic } from "./topic-use.ts";
 
 export interface PlannedTopic {
   readonly name: string;
@@ -30,6 +33,8 @@ export interface MirrorPlan {
   readonly groups: readonly string[];
   /** What share groups would run again after a move now. */
   readonly repeats: readonly string[];
+  /** What else would behave differently here. */
+  readonly differences: readonly string[];
   readonly acls: number;
   /** On all the target's disks; null if unknown. */
   readonly freeBytes: number | null;
@@ -42,7 +47,11 @@ const optional = <T>(request: Promise<T[]>): Promise<T[] | null> => request.catc
 
 export async function planMirror(ends: MirrorEnds, selection: Selection): Promise<MirrorPlan> {
   const { source, target } = ends;
-  const survey = await surveyTopics(ends, topicFilter(selection));
+  const survey = await new LiveRegistry().spare(
+    ends,
+    await surveyTopics(ends, topicFilter(selection)),
+    selection,
+  );
   const copied = survey.topics.filter((one) => isStarting(one) || isFollowed(one));
   const listed = copied.map((one) => one.source!);
   const starts = await offsetSums(source, listed, "start");
@@ -70,6 +79,11 @@ export async function planMirror(ends: MirrorEnds, selection: Selection): Promis
     }),
     groups: groups.all,
     repeats: await groups.repeats(),
+    differences: [
+      ...streamsProtocolTexts(groups.streams),
+      ...((await optional(earlyReaders(target, listed, groups.all))) ?? []),
+      ...(await brokerDifferences(ends)),
+    ],
     acls: acls.add.length,
     freeBytes: targetDirs?.reduce((sum, { usableBytes }) => sum + Math.max(0, usableBytes), 0) || null,
     leftBehind: [
@@ -92,6 +106,20 @@ export async function planMirror(ends: MirrorEnds, selection: Selection): Promis
       .filter(({ reason }) => reason !== "")
       .map(({ name, reason }) => `topic ${name}: ${reason}`),
   };
+}
+
+/** The consumers of a deleted topic would read it from the start as soon as it is being restored. */
+async function earlyReaders(
+  target: AdminCalls,
+  topics: readonly ListedTopic[],
+  groups: readonly string[],
+): Promise<string[]> {
+  const readers = await readersByTopic(target);
+  return topics.flatMap(({ name }) =>
+    (readers.get(name) ?? [])
+      .filter((id) => groups.includes(id))
+      .map((id) => `group ${id} subscribes to ${name} here, and would not get its offsets. Stop it first`),
+  );
 }
 
 async function shareGroupsLeft(target: AdminCalls, ids: readonly string[]): Promise<string[]> {

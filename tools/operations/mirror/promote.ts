@@ -10,7 +10,7 @@ import { aclNoteKey, aclsText, coversTopic, syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
 import { Copier } from "./copier.ts";
 import { clusterTopics, type MirrorEnds, offsetsOf, partitionsOf, someOf } from "./ends.ts";
-import { groupsOfTopics, keptText, syncGroups } from "./group-sync.ts";
+import { groupsOfTopics, streamsProtocolTexts, syncGroups } from "./group-sync.ts";
 import type { GroupSyncOptions } from "./group-sync-types.ts";
 import { LateWrites } from "./late-writes.ts";
 import { copiedPart } from "./mirror.ts";
@@ -122,6 +122,26 @@ export class Promotion {
     );
   }
 
+  /** About the groups that cannot simply be restarted here. */
+  async groupWarnings(): Promise<string[]> {
+    const staying = new Set(
+      this.#survey.topics
+        .filter(({ action }) => ["copy", "create", "adopt", "return"].includes(action))
+        .map(({ name }) => name),
+    );
+    for (const { name } of this.#topics) staying.delete(name);
+    const texts = new Set<string>();
+    for (const groups of await this.#sourceGroups()) {
+      for (const text of streamsProtocolTexts(groups.streams)) texts.add(text);
+      for (const [id, topics] of staying.size === 0 ? [] : await groups.topicsOf()) {
+        const others = someOf(topics.filter((name) => staying.has(name)));
+        if (others)
+          texts.add(`group ${id} also reads ${others}. Keep those consumers at the source until that moves`);
+      }
+    }
+    return [...texts];
+  }
+
   /** What share groups would run again. */
   async repeats(): Promise<string[]> {
     return (await Promise.all((await this.#sourceGroups()).map((one) => one.repeats()))).flat();
@@ -131,7 +151,7 @@ export class Promotion {
   async consumerProblem(): Promise<string | null> {
     const active = (await this.#sourceGroups()).flatMap((one) => one.active);
     if (active.length === 0) return null;
-    const remedy = "Stop their consumers, or name them in --exclude-groups";
+    const remedy = "Stop their consumers. Only a group that will never read here belongs in --exclude-groups";
     return `groups are still reading at the source: ${someOf(active)}. ${remedy}`;
   }
 
@@ -302,7 +322,6 @@ export class Promotion {
         limitOf: (one) => (ids.has(one.topic) ? limitOf(one) : undefined),
       });
       if (result.problems.length > 0) throw new Error(result.problems[0]);
-      if (result.kept.length > 0) throw new Error(keptText(result.kept));
       results.push(result);
     }
     this.#groupNotes = results.flatMap(({ notes }) => notes);

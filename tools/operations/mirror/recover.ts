@@ -6,7 +6,7 @@ import { hasBrokerCode } from "../../../client/errors.ts";
 import type { TopicPartition } from "../../../client/topic-partition.ts";
 import { batch } from "../../../proto/batch/header.ts";
 import { type ReadRecord, readRecords } from "../../../proto/batch/read.ts";
-import { deletedNoteKey, isCopy, isReadOnly } from "../../../proto/mirror.ts";
+import { deletedNoteKey, isCopy, isReadOnly, type TopicMirror } from "../../../proto/mirror.ts";
 import { claimAcls } from "./acl-sync.ts";
 import { compareTopic } from "./compare.ts";
 import { type MirrorEnds, offsetsOf, partitionsOf } from "./ends.ts";
@@ -14,15 +14,9 @@ import { LogCursor } from "./log-cursor.ts";
 import { alterMirrors, changeOf, describeMirrors, logsInState } from "./mirror-calls.ts";
 import { bySelection } from "./process-notes.ts";
 import { named } from "./selection.ts";
-import {
-  areRelated,
-  hasTakenOver,
-  newMirror,
-  type Survey,
-  type SurveyedTopic,
-  surveyTopics,
-} from "./survey.ts";
-import { creationOf, isFollowed } from "./topic-sync.ts";
+import { areRelated, hasTakenOver, newMirror, type Survey, type SurveyedTopic } from "./survey.ts";
+import { createCopies, keepLayout } from "./topic-creation.ts";
+import { isFollowed } from "./topic-sync.ts";
 
 export interface DivergedRange extends TopicPartition {
   readonly from: number;
@@ -37,9 +31,8 @@ export interface SavedRecord extends ReadRecord, TopicPartition {
 /** Must have the records on stable storage when it resolves. */
 export type SaveRecords = (batches: AsyncIterable<SavedRecord[]>) => Promise<void>;
 
-/** Without patterns, the topics that a mirror cannot copy. Topics that are in use here have to be named. */
-export async function planRecovery(ends: MirrorEnds, patterns: readonly string[]): Promise<Survey> {
-  const survey = await surveyTopics(ends, () => true);
+/** Without patterns, the topics that a mirror cannot copy, and those that have failed over to the target. */
+export function recoverable(survey: Survey, patterns: readonly string[]): SurveyedTopic[] {
   const possible = survey.topics.filter((one) => {
     const { action, settings, target } = one;
     if (settings === undefined || action === "reverse" || action === "return") return false;
@@ -47,12 +40,30 @@ export async function planRecovery(ends: MirrorEnds, patterns: readonly string[]
       return true;
     if (action === "copy" && !isFollowed(one)) return true;
     const isIdle = action === "conflict" && (isReadOnly(target?.mirror) || hasTakenOver(one, survey));
-    return areRelated(one, survey) && (isIdle || patterns.length > 0);
+    const hasFailedOver = action === "moved" && target!.mirror!.state === "FAILED_OVER";
+    return areRelated(one, survey) && (isIdle || hasFailedOver || patterns.length > 0);
   });
-  return {
-    ...survey,
-    topics: named(possible, patterns, "a failed or diverged copy of a topic that the source has"),
-  };
+  return named(possible, patterns, "a failed or diverged copy of a topic that the source has");
+}
+
+/** Makes the topics read-only, and keeps a running mirror away from them. */
+export async function holdTopics(
+  { target }: MirrorEnds,
+  topics: readonly SurveyedTopic[],
+  survey: Survey,
+): Promise<void> {
+  const present = topics.filter(({ action }) => action !== "deleted");
+  await alterMirrors(
+    target,
+    present.map((one) => changeOf(one.target!, heldMirror(one, survey))),
+  );
+}
+
+function heldMirror(topic: SurveyedTopic, survey: Survey): TopicMirror {
+  const { mirror } = topic.target!;
+  const problem = `its recovery has not finished. Run \`ottla mirror recover ${topic.name}\` again`;
+  const entry = isCopy(mirror) ? mirror! : newMirror(topic, survey);
+  return { ...entry, origins: mirror?.origins ?? [], state: "FAILED", problem };
 }
 
 /** Null if the topic can continue in place. */
@@ -84,7 +95,7 @@ export async function findDivergence(
   return isRelated && canContinue ? null : ranges.filter(({ from, end }) => from < end);
 }
 
-/** Returns what `findDivergence` has found. */
+/** The topic must be held. Returns what `findDivergence` has found. */
 export async function recoverTopic(
   ends: MirrorEnds,
   topic: SurveyedTopic,
@@ -101,13 +112,7 @@ export async function recoverTopic(
   // ACLs belong to the whole cluster, so this is needed only once.
   if (topic === survey.topics.find((one) => hasTakenOver(one, survey))) await claimAcls(ends, survey);
   const now = async (): Promise<Survey> => ({ ...survey, mirrors: await describeMirrors(target) });
-  const problem = `its recovery has not finished. Run \`ottla mirror recover ${topic.name}\` again`;
-  const entry = isCopy(present.mirror) ? present.mirror! : newMirror(topic, await now());
-  const held = {
-    ...present,
-    mirror: { ...entry, origins: present.mirror?.origins ?? [], state: "FAILED", problem } as const,
-  };
-  await alterMirrors(target, [changeOf(present, held.mirror)]);
+  const held = { ...present, mirror: heldMirror(topic, survey) };
   await logsInState(target, [held], "FAILED");
   const ranges = await findDivergence(ends, topic, survey, onProgress);
   if (ranges === null) {
@@ -115,15 +120,14 @@ export async function recoverTopic(
     return null;
   }
   await save(recordsIn(ends, ranges));
+  const [selection] = bySelection(survey, [topic]).keys();
+  if (areRelated(topic, survey)) await keepLayout(ends, topic, selection!);
   // This fails if someone has made the topic writable meanwhile.
   await alterMirrors(target, [changeOf(held, {})]);
   await deleteTopicById(target, present.topicId);
-  const [selection] = bySelection(survey, [topic]).keys();
-  const creation = creationOf(ends, topic, await now(), selection!);
+  const [error] = (await createCopies(ends, [topic], survey, selection!)).values();
   // A running mirror may have been faster.
-  await alterMirrors(target, [creation]).catch((error) => {
-    if (!hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) throw error;
-  });
+  if (error !== undefined && !hasBrokerCode(error, "TOPIC_ALREADY_EXISTS")) throw error;
   return ranges;
 }
 

@@ -128,7 +128,11 @@ export async function syncShareGroups(
       result.groups.push(id);
       if (options.scope !== "final") result.notes.push(...assumedTexts(id, starts));
     } catch (error) {
-      if (hasBrokerCode(error, "NON_EMPTY_GROUP")) result.kept.push(id);
+      if (hasBrokerCode(error, "NON_EMPTY_GROUP"))
+        result.problems.push(
+          `the start offsets of share group ${id} are not copied while it has members here. Stop its ` +
+            "workers until its topics are promoted; it keeps its place in the other topics",
+        );
       else result.problems.push(failureText(id, error));
     }
   });

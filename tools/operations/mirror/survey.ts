@@ -4,6 +4,7 @@ import {
   deletedNoteKey,
   deletedNotePrefix,
   isCopy,
+  isReadOnly,
   mirrorSettings,
   type TopicMirror,
 } from "../../../proto/mirror.ts";
@@ -24,7 +25,8 @@ import { originsIn, readSettings, type TopicSettings } from "./topic-settings.ts
  * create: the target lacks it. adopt: the target has an empty topic of that name. return: it has moved from
  * the target to the source, and the old topic becomes the copy. copy: it is being mirrored. moved: it was
  * promoted or failed over. deleted: it has moved, and was then deleted at the target. reverse: the source's
- * topic is a copy of the target's. failed and conflict need an operator.
+ * topic is a copy of the target's. own: the target keeps its registry (live-registry.ts). failed and conflict
+ * need an operator.
  */
 export type TopicAction =
   | "create"
@@ -34,6 +36,7 @@ export type TopicAction =
   | "moved"
   | "deleted"
   | "reverse"
+  | "own"
   | "failed"
   | "conflict";
 
@@ -62,10 +65,7 @@ export async function surveyTopics(
   earlier?: Survey,
 ): Promise<Survey> {
   const [source, target] = await Promise.all([clusterTopics(ends.source), clusterTopics(ends.target)]);
-  if (source.clusterId === target.clusterId)
-    throw new Error(
-      `both addresses lead to a cluster with the id ${source.clusterId}; a mirror needs two ids`,
-    );
+  requireTwoClusters(source, target);
   const mirrors = await describeMirrors(ends.target);
   const deleted = (await describeMirrors(ends.target, deletedNotePrefix)).notes;
   const mirrored = new Map(mirrors.topics.map((one) => [one.name, one]));
@@ -111,6 +111,22 @@ export async function surveyTopics(
   return { source, target, mirrors, topics: topics.map(checked) };
 }
 
+/** Container images give every cluster the same id, so that alone proves nothing. */
+function requireTwoClusters(source: ClusterTopics, target: ClusterTopics): void {
+  if (source.clusterId !== target.clusterId) return;
+  const address = source.addresses.find((one) => target.addresses.includes(one));
+  if (address !== undefined)
+    throw new Error(
+      `both ends have the cluster.id ${source.clusterId} and a broker at ${address}. Check --from and ` +
+        "--bootstrap. Two clusters need different advertised.listeners (OTTLA_HOST in the Compose file)",
+    );
+  if (source.topics.values().some(({ name, topicId }) => target.topics.get(name)?.topicId === topicId))
+    throw new Error(
+      `both addresses lead to the cluster ${source.clusterId}, or to a copy of its directories. Check ` +
+        "--from and --bootstrap",
+    );
+}
+
 type Facts = Omit<SurveyedTopic, "action" | "reason">;
 type Clusters = Pick<Survey, "source" | "target">;
 
@@ -127,11 +143,7 @@ function decide(topic: Facts, clusters: Clusters, unread: string): [TopicAction,
   const isBehind = hasTakenOver(topic, clusters);
   if (isBehind && mirror?.state === "READ_ONLY") return ["return"];
   if (isOfSource && !isBehind && mirror.state !== "READ_ONLY") return ["moved"];
-  if (areRelated(topic, clusters))
-    return [
-      "conflict",
-      `it may have records here that the source lacks. Run \`ottla mirror recover ${name}\``,
-    ];
+  if (areRelated(topic, clusters)) return ["conflict", divergedText(name, isReadOnly(mirror))];
   const isFree = mirror === undefined || isOfSource;
   return isFree && target.partitions <= source.partitions ? ["adopt"] : ["conflict", takenText(name)];
 }
@@ -150,11 +162,21 @@ export function areRelated({ source, settings, target }: Facts, clusters: Cluste
   return here.some((origin) => there.includes(origin));
 }
 
+function divergedText(name: string, isIdle: boolean): string {
+  const recovery = `\`ottla mirror recover ${name}\`, which empties it if the two have diverged`;
+  if (isIdle) return `it has not followed this source. To make it do so, run ${recovery}`;
+  return (
+    "both clusters accept records for it. To restore other topics, name only those in --topics. Only if " +
+    `this cluster is out of use and should become the standby, run ${recovery}`
+  );
+}
+
 function takenText(name: string): string {
   return name === schemasTopic
     ? "this cluster has schemas of its own, so copied records could be decoded with the wrong ones. Merge " +
         `them with \`ottla schemas export\` and \`import\`, and add --exclude-topics ${schemasTopic}`
-    : "this cluster has another topic of that name. Delete that one, or add the name to --exclude-topics";
+    : "this cluster has another topic of that name, which may be in use. To keep it, add the name to " +
+        "--exclude-topics. To replace it, stop its clients, save the records that you need, and delete it";
 }
 
 /** The entry of a topic that starts to be mirrored. */
@@ -177,7 +199,10 @@ export function topicsLeft(survey: Survey, selection: Selection): string[] {
     (name) => isWanted(name) && !isExcluded(name) && !isSelected(name) && name !== canaryTopic,
   );
   const unused = selection.topics.filter((pattern) => !names.some(matcher([pattern])));
-  const deleted = someOf(survey.topics.filter(({ action }) => action === "deleted").map(({ name }) => name));
+  const having = (wanted: TopicAction): SurveyedTopic[] =>
+    survey.topics.filter(({ action }) => action === wanted);
+  const deleted = having("deleted").map(({ name }) => name);
+  const unfinished = having("reverse").flatMap(({ name, target }) => (target === undefined ? [name] : []));
   return [
     ...unnamed.map((name) => `topic ${name} is copied only if --topics names it: ${whyOnlyByName(name)}`),
     ...(names.includes(redriveTopic) && !isSelected(redriveTopic) && !isExcluded(redriveTopic)
@@ -185,6 +210,18 @@ export function topicsLeft(survey: Survey, selection: Selection): string[] {
       : []),
     ...unused.map((pattern) => `--topics ${pattern} matches no topic that this user may see`),
     ...(names.length === 0 ? ["the source has no topic that this user may see"] : []),
-    ...(deleted ? [`deleted here after moving: ${deleted}. \`ottla mirror recover\` copies them again`] : []),
+    ...deleted
+      .slice(0, 1)
+      .map(
+        (first) =>
+          `deleted here after moving: ${someOf(deleted)}. To copy one again, name it as in ` +
+          `\`ottla mirror recover ${first}\``,
+      ),
+    ...(unfinished.length > 0
+      ? [`not copied while they are read-only mirrors at the source: ${someOf(unfinished)}`]
+      : []),
+    ...having("own").map(
+      () => `${schemasTopic} stays as it is: this cluster has all of the source's schemas`,
+    ),
   ];
 }

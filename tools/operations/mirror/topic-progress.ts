@@ -16,8 +16,9 @@ export function mayHaveMissedTombstones(mirror: TopicMirror, nowMs: number, tomb
 
 export function failedText(name: string, reason: string): string {
   return (
-    `${reason}. The copy is kept: delete it, run \`ottla mirror failover ${name}\` to use it as it is, ` +
-    `or, if the source has the topic, \`ottla mirror recover ${name}\` to copy it again`
+    `${reason}. The copy is kept, and may be the only one. To use or restore it, run ` +
+    `\`ottla mirror failover ${name}\`. To empty it and copy what the source has now, run ` +
+    `\`ottla mirror recover ${name}\`. If you need neither, delete it`
   );
 }
 

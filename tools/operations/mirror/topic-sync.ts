@@ -6,28 +6,13 @@ import { alterConfigs } from "../../../client/admin/config-calls.ts";
 import { createPartitions } from "../../../client/admin/topic-calls.ts";
 import { areDifferentTopics } from "../../../client/cluster/metadata-cache.ts";
 import type { MirrorEnds } from "./ends.ts";
-import { alterMirrors, changeOf, logsInState, type MirrorChange, tryAlterMirrors } from "./mirror-calls.ts";
+import { alterMirrors, changeOf, logsInState, tryAlterMirrors } from "./mirror-calls.ts";
 import type { Selection } from "./selection.ts";
 import { newMirror, type Survey, type SurveyedTopic } from "./survey.ts";
+import { createCopies } from "./topic-creation.ts";
 import { copiedSettings, readSettings, settingChanges } from "./topic-settings.ts";
 
 const topicsAtOnce = 16;
-
-export function creationOf(
-  ends: MirrorEnds,
-  topic: SurveyedTopic,
-  survey: Survey,
-  selection: Selection,
-): MirrorChange {
-  const wanted = copiedSettings(topic.settings!, selection, ends.whyNotSetting);
-  return {
-    name: topic.name,
-    mirror: newMirror(topic, survey),
-    numPartitions: topic.source!.partitions,
-    replicationFactor: selection.replicationFactor,
-    configs: settingChanges(wanted).map(([name, value]) => ({ name, value })),
-  };
-}
 
 export function isStarting({ action }: SurveyedTopic): boolean {
   return action === "create" || action === "adopt" || action === "return";
@@ -35,16 +20,17 @@ export function isStarting({ action }: SurveyedTopic): boolean {
 
 export async function startTopics(ends: MirrorEnds, survey: Survey, selection: Selection): Promise<string[]> {
   const withAction = (action: string) => survey.topics.filter((one) => one.action === action);
-  const errors = await tryAlterMirrors(ends.target, [
-    ...withAction("create").map((one) => creationOf(ends, one, survey, selection)),
-    ...withAction("return").map((one) => {
+  const uncreated = await createCopies(ends, withAction("create"), survey, selection);
+  const errors = await tryAlterMirrors(
+    ends.target,
+    withAction("return").map((one) => {
       // The old topic was complete when it moved, and later commits are those of groups that have stayed.
       const { sinceMs } = one.target!.mirror!;
       return changeOf(one.target!, { ...newMirror(one, survey), sinceMs, caughtUpMs: sinceMs });
     }),
-  ]);
+  );
   const problems = await forEachTopic(withAction("adopt"), (one) => adopt(ends, one, survey));
-  return [...[...errors.values()].map(messageOf), ...problems];
+  return [...[...uncreated.values(), ...errors.values()].map(messageOf), ...problems];
 }
 
 /** A producer may write after the topic was seen empty, so it is made read-only and checked again. */
@@ -85,11 +71,15 @@ export async function syncSettings(
     ends.target,
     followed.map(({ name }) => name),
   );
-  return await forEachTopic(followed, async ({ name, settings }) => {
+  const { clusterId } = ends.target.cluster.cache;
+  return await forEachTopic(followed, async ({ name, settings, target }) => {
     const present = read.get(name);
     if (present instanceof Error) throw present;
     if (settings === undefined) throw new Error("reading its settings needs DESCRIBE_CONFIGS at the source");
-    const changes = settingChanges(copiedSettings(settings, selection, ends.whyNotSetting), present);
+    const { values, own } = copiedSettings(settings, selection, ends.whyNotSetting);
+    // On the way back, the source's own settings include this cluster's defaults, which a mirror has pinned.
+    const isBack = target!.mirror!.origins.slice(0, -1).some((one) => one.startsWith(`${clusterId}:`));
+    const changes = settingChanges({ values, own: isBack ? new Set() : own }, present);
     if (changes.length > 0)
       await alterConfigs(
         ends.target,
