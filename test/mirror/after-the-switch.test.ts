@@ -21,7 +21,10 @@ it("leaves the rights on a promoted topic to its new cluster", async () => {
   );
   await pair.run(target.admin.deleteAcls([acl("former")]));
   await pair.mirrorOnce("u");
-  expect(await pair.run(target.admin.describeAcls())).toEqual([acl("shop")]);
+  expect(await pair.run(target.admin.describeAcls())).toEqual([
+    acl("shop"),
+    acl("*", { permission: "DENY", resourceName: "u" }),
+  ]);
 });
 
 it.each(["promote", "failOver"] as const)("revokes a right at the old cluster after %s", async (how) => {

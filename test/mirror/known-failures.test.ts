@@ -211,8 +211,8 @@ it("12. producers keep their rights, and nobody gains any on the target's own re
   await pair.run(source.admin.createAcls([...copied, admin, acl("wide", { resourceName: "*" })]));
   await pair.mirrorOnce();
   await pair.failOver();
-  expect(new Set(await pair.run(target.admin.describeAcls()))).toEqual(new Set(copied));
-  expect(pair.messages.join()).toContain("the ACLs of User:wide on * are not copied");
+  expect(new Set(await pair.run(target.admin.describeAcls()))).toEqual(new Set([...copied, acl("wide")]));
+  expect(pair.messages.join()).toMatch(/copied only for known names.*User:wide allow write topic:\*/);
 });
 
 it("13. only changed ACLs are sent, and only copied ones are removed", async () => {

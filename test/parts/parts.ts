@@ -63,6 +63,7 @@ export const componentTests: readonly string[] = [
   "test/streams/{connection-options,deleted-input,old-ends,generated/**/*}.test.ts",
   "testing/!(chaos|fake-timers|leftovers|rack).test.ts",
   "tools/cli/{bench/publish/publish,records/produce,transactions/transactions}.test.ts",
+  "tools/operations/mirror/acl-rule.test.ts",
 ];
 
 export const parts: readonly Part[] = [

@@ -50,8 +50,13 @@ export function withSelection(command: Command): Command {
       patterns,
     )
     .option("--exclude-topics <patterns>", "topics to leave out", patterns)
-    .option("--groups <patterns>", "groups whose offsets are copied (default: all)", patterns)
+    .option("--groups <patterns>", "groups whose offsets and ACLs are copied (default: all)", patterns)
     .option("--exclude-groups <patterns>", "groups to leave out", patterns)
+    .option(
+      "--transactional-ids <patterns>",
+      "transactional ids whose ACLs are copied (default: all)",
+      patterns,
+    )
     .option("--exclude-settings <patterns>", "topic and group settings to leave out", patterns)
     .option("--no-acls", "do not copy ACLs")
     .option(
@@ -63,12 +68,13 @@ export function withSelection(command: Command): Command {
 
 export function selectionOf(flags: SelectionFlags): Selection {
   const { topics = [], excludeTopics = [], groups = [], excludeGroups = [], excludeSettings = [] } = flags;
-  const { acls = true, replicationFactor = -1 } = flags;
+  const { transactionalIds = [], acls = true, replicationFactor = -1 } = flags;
   const selection = {
     topics,
     excludeTopics,
     groups,
     excludeGroups,
+    transactionalIds,
     excludeSettings,
     acls,
     replicationFactor,
