@@ -221,6 +221,16 @@ it(
 );
 
 it(
+  "never parts an ALLOW from its denials when either cluster drops them after a move",
+  always(({ type, facts }) => {
+    const whole = { ...synced({ ...blank, there: facts.there }), moved: ["ab"] };
+    expect(gained(type, synced({ ...whole, there: [] }).here, facts.there)).toEqual([]);
+    const notes = whole.notes.filter(({ acl }) => isDeny(acl));
+    expect(gained(type, synced({ ...whole, here: [], notes }).here, facts.there)).toEqual([]);
+  }),
+);
+
+it(
   "lets processes with different selections agree",
   always(({ facts, steps }) => {
     const otherGroups = steps.flatMap(({ selection }) => new NameSet(selection.groups, []).stems);
