@@ -10,7 +10,13 @@ import { skipWhen } from "../parts/missing.ts";
 import { earlierRelease, isInHistory } from "../upgrade/earlier-release.ts";
 import { programs } from "./programs.ts";
 
-const commits = { "0.1": "9ec5baf", "0.2": "f302874", "0.3": "aa938dd0", "0.4": "a3b05c52" };
+const commits = {
+  "0.1": "9ec5baf",
+  "0.2": "f302874",
+  "0.3": "aa938dd0",
+  "0.4": "a3b05c52",
+  "0.5": "bb7ec77e",
+};
 const timeout = 120_000;
 
 let cluster: Cluster;

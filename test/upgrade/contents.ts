@@ -31,7 +31,18 @@ export interface Contents {
 }
 
 /** The number of the first data set "formats" that has each feature. */
-export const firstWith = { transactions: 2, security: 3, journal: 3, schemas: 3, newLogs: 4, startMarks: 4 };
+export const firstWith = {
+  transactions: 2,
+  security: 3,
+  journal: 3,
+  schemas: 3,
+  newLogs: 4,
+  startMarks: 4,
+  mirrors: 5,
+  queues: 5,
+  topicCodecs: 5,
+  resumePoints: 5,
+};
 
 export const storedPassword = "stored password";
 
@@ -60,9 +71,7 @@ export async function contentsOf(
     topics.push(known.find((one) => one.name === name) ?? (await topicContents(admin, bootstrap, name)));
   const groups = [];
   for (const { groupId: id, type } of await admin.listGroups()) {
-    const offsets = (await admin.listGroupOffsets(id)).map(
-      ({ topic, partition, offset, metadata }) => `${topic}-${partition} ${offset} ${metadata}`,
-    );
+    const offsets = type === "share" ? await shareOffsetsOf(admin, id) : await offsetsOf(admin, id);
     groups.push({ id, type, offsets: offsets.sort() });
   }
   return {
@@ -71,6 +80,16 @@ export async function contentsOf(
     brokerSettings: await settingsOf(admin, { type: "allBrokers" }, "dynamicDefault"),
     ...(dataSet >= firstWith.security && { security: await securityOf(admin) }),
   };
+}
+
+async function offsetsOf(admin: Admin, group: string): Promise<string[]> {
+  const rows = await admin.listGroupOffsets(group);
+  return rows.map(({ topic, partition, offset, metadata }) => `${topic}-${partition} ${offset} ${metadata}`);
+}
+
+async function shareOffsetsOf(admin: Admin, group: string): Promise<string[]> {
+  const rows = await admin.listShareGroupOffsets(group);
+  return rows.map(({ topic, partition, offset }) => `${topic}-${partition} ${offset}`);
 }
 
 async function securityOf(admin: Admin) {

@@ -9,8 +9,9 @@ import type { OtherRelease } from "./next-release.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** The releases that tests replace with this one while they run: 0.3 and 0.4. */
-export const recentReleases: readonly string[] = ["aa938dd0", "a3b05c52"];
+/** The releases that tests replace with this one while they run: 0.3 to 0.5, oldest first. */
+export const recentReleases: readonly string[] = ["aa938dd0", "a3b05c52", "bb7ec77e"];
+export const lastRelease: string = recentReleases.at(-1)!;
 
 export interface EarlierRelease extends OtherRelease {
   /** The full hash. */

@@ -19,6 +19,7 @@ import {
   startWorkers,
   storedPipelines,
 } from "./stored-connectors.ts";
+import { firstWithFlags, flagsOf, raiseFlags } from "./stored-flags.ts";
 
 const { commit, number } = scriptArguments();
 using release = earlierRelease(commit);
@@ -63,6 +64,10 @@ const { runCluster } = await release.load<typeof Clusters>("test/process/running
   for (const { name, action, state } of heldConnectors) {
     await group.request("PUT", `/connectors/${name}/${action}`);
     await until(`${name} is ${state}`, async () => (await connectorsOf(group))[name]?.state === state);
+  }
+  if (number >= firstWithFlags) {
+    await raiseFlags(running, group);
+    writeFileSync("flags.json", JSON.stringify(await flagsOf(group), null, 1));
   }
   writeFileSync("connectors.json", JSON.stringify(await connectorsOf(group), null, 1));
   await workers.stop();

@@ -11,8 +11,10 @@ import { type RunningCluster, temporaryFolder } from "../process/running-cluster
 import { until } from "../support/until.ts";
 import { pack, scriptArguments } from "./archives.ts";
 import { contentsOf, firstWith, storedCluster, storedPassword } from "./contents.ts";
-import { type EarlierRelease, earlierRelease } from "./earlier-release.ts";
+import { type EarlierRelease, earlierRelease, run } from "./earlier-release.ts";
 import { cutPower, journalingBroker, lacksFolder, writeJournaled } from "./stored-journal.ts";
+import { mirrorsOf, sourceOptions, writeMirrors } from "./stored-mirrors.ts";
+import { writeQueue } from "./stored-queue.ts";
 import { schemasOf, writeSchemas } from "./stored-schemas.ts";
 import { writeStartMark } from "./stored-start-mark.ts";
 
@@ -48,6 +50,21 @@ async function write({ cluster, admin }: RunningCluster, { Producer }: typeof Cl
       packing.send({ topic: "compressed", partition, key: null, value: `${compression} ${n} `.repeat(5) }),
     );
     await Promise.all(sent);
+  }
+}
+
+/** One topic gets its `compression.type` at a level at which that had no effect, and so must not apply it. */
+async function writeTopicCodecs({ cluster, admin }: RunningCluster, release: EarlierRelease): Promise<void> {
+  const { bootstrap } = cluster;
+  const { Producer } = await release.load<typeof Client>("client/index.ts");
+  await using producer = new Producer({ bootstrap });
+  for (const [name, ...change] of [
+    ["codec-dormant", "downgrade", "--to", "5"],
+    ["codec-applied", "upgrade"],
+  ] as const) {
+    run(process.execPath, [release.launcher, "cluster", ...change, "--bootstrap", bootstrap]);
+    await admin.createTopics([{ name, partitions: 1, configs: { ...forEver, "compression.type": "gzip" } }]);
+    await producer.send({ topic: name, value: name.repeat(20) });
   }
 }
 
@@ -139,13 +156,15 @@ function sizesOf(data: string, pattern: string): number[] {
 }
 
 /** Throws if the data lacks a kind of file that the test needs. */
-function check(data: string): void {
+function check(data: string, number: number): void {
   const has = (pattern: string, isSize: (bytes: number) => boolean): void => {
     const sizes = sizesOf(data, pattern);
     if (!sizes.some(isSize)) throw new Error(`${pattern}: there are files of ${sizes.join(", ")} bytes`);
   };
   has("broker-1/data/__cluster_metadata-0/snapshots/*.log", (bytes) => bytes > 0);
   has("broker-*/data/plain-0/00000000000000000030.log", (bytes) => bytes > 0);
+  if (number >= firstWith.resumePoints)
+    has(`broker-${journalingBroker}/data/*/*.resume`, (bytes) => bytes > 0);
 }
 
 async function writeAll(release: EarlierRelease, number: number, path: string): Promise<void> {
@@ -158,6 +177,7 @@ async function writeAll(release: EarlierRelease, number: number, path: string): 
   const { cluster, admin } = running;
   const { bootstrap } = cluster;
   if (has("security")) await writeSecurity(running, "first");
+  if (has("topicCodecs")) await writeTopicCodecs(running, release);
   await write(running, client);
   for (const protocol of ["classic", "consumer"] as const) await commitOffsets(bootstrap, protocol, client);
   if (has("startMarks")) await writeStartMark(bootstrap, client);
@@ -167,6 +187,8 @@ async function writeAll(release: EarlierRelease, number: number, path: string): 
   await until("compaction on broker 1 leaves a batch without records", () =>
     sizesOf(path, "broker-1/data/compacted-0/*.log").includes(batchHeaderBytes),
   );
+  if (has("mirrors")) await writeMirrors(running, release, sourceOptions(path, number));
+  if (has("queues")) await writeQueue(running, release);
   const journaled = has("journal") ? [await writeJournaled(running, client)] : [];
   await cluster.kill(journalingBroker);
   if (has("journal")) await cutPower(path, release);
@@ -177,7 +199,8 @@ async function writeAll(release: EarlierRelease, number: number, path: string): 
   await using producer = new client.Producer({ bootstrap });
   for (const topic of ["plain", "after-the-kill"])
     await producer.send({ topic, partition: 0, key: "last", value: "after the kill" });
-  const contents = { ...(await contentsOf(bootstrap, number, journaled)), schemas };
+  const mirrors = has("mirrors") ? await mirrorsOf(bootstrap) : undefined;
+  const contents = { ...(await contentsOf(bootstrap, number, journaled)), schemas, mirrors };
   writeFileSync(join(path, "contents.json"), JSON.stringify(contents, null, 1));
 }
 
@@ -186,7 +209,7 @@ async function writeAll(release: EarlierRelease, number: number, path: string): 
   using release = earlierRelease(commit);
   using folder = temporaryFolder("ottla-stored-");
   await writeAll(release, number, folder.path);
-  check(folder.path);
+  check(folder.path, number);
   pack(`formats-${number}`, folder.path, release);
 }
 // The producer with the open transaction is not closed, because that would end the transaction.

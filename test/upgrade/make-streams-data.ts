@@ -3,6 +3,7 @@
 //
 //     node test/upgrade/make-streams-data.ts COMMIT N
 import { join } from "node:path";
+import type * as Decimals from "../../base/decimal.ts";
 import type * as Client from "../../client/index.ts";
 import type * as Library from "../../streams/index.ts";
 import type * as Clusters from "../process/running-cluster.ts";
@@ -21,6 +22,7 @@ import {
   streamOutputs,
   tableOutputs,
 } from "./streams-program.ts";
+import { firstWithTags, taggedProgram, taggedTopics } from "./tagged-program.ts";
 
 /** True once the inputs are consumed, and records wait in exactly the three backlogged topics. */
 async function isSettled(admin: Client.Admin): Promise<boolean> {
@@ -37,7 +39,11 @@ async function isSettled(admin: Client.Admin): Promise<boolean> {
 const { commit, number } = scriptArguments();
 using folder = temporaryFolder("ottla-streams-data-");
 using release = earlierRelease(commit);
-const api = await release.load<typeof Client & typeof Library>("client/index.ts", "streams/index.ts");
+const api = await release.load<typeof Client & typeof Library & typeof Decimals>(
+  "client/index.ts",
+  "streams/index.ts",
+  "base/decimal.ts",
+);
 const { runCluster } = await release.load<typeof Clusters>("test/process/running-cluster.ts");
 const { path } = folder;
 {
@@ -56,5 +62,14 @@ const { path } = folder;
     onError: api.retry({ attempts: 1_000 }),
   });
   await until("the application processes its input", () => isSettled(admin), { intervalMs: 200 });
+  if (number >= firstWithTags) {
+    await admin.createTopics(Object.values(taggedTopics).map((name) => ({ name, partitions: 1 })));
+    await producer.send({ topic: taggedTopics.input, key: "key", value: "1" });
+    await using _tagged = await taggedProgram(api).start({ bootstrap, stateFolder: join(path, "state") });
+    await until(
+      "the values are stored",
+      async () => (await admin.listGroupOffsets("tagged"))[0]?.offset === 1,
+    );
+  }
 }
 pack(`streams-${number}`, path, release);

@@ -2,6 +2,7 @@
 // make-connect-data.ts creates the archives; test/connect/upgrade.test.ts covers connectors with servers.
 import { readFileSync } from "node:fs";
 import { describe, expect, it, onTestFailed } from "vitest";
+import { ottla } from "../process/command.ts";
 import { runCluster } from "../process/running-cluster.ts";
 import { dataSets, unpack } from "./archives.ts";
 import { allUpTo, arrived, feed } from "./connect-pipelines.ts";
@@ -13,6 +14,7 @@ import {
   startWorkers,
   storedPipelines,
 } from "./stored-connectors.ts";
+import { firstWithFlags, flagsOf, storedFlags } from "./stored-flags.ts";
 
 const pollOptions = { timeout: 60_000, interval: 200 };
 
@@ -37,5 +39,12 @@ describe.each(dataSets("connect"))("the connectors in %s", (dataSet) => {
     for (const { name } of held) await group.request("PUT", `/connectors/${name}/resume`);
     await feed(bootstrap, pipelines, [10, 11, 12]);
     await found().toEqual(allUpTo(12, pipelines));
+    if (Number(dataSet.split("-")[1]) < firstWithFlags) return;
+    expect(await flagsOf(group)).toMatchObject(JSON.parse(readFileSync("flags.json", "utf8")));
+    for (const flag of Object.entries(storedFlags))
+      expect(
+        await ottla(["connect", "dismiss", ...flag, "--url", `http://127.0.0.1:${group.ports[0]}`]),
+      ).toMatchObject({ code: 0 });
+    await expect.poll(() => flagsOf(group), pollOptions).toEqual([]);
   });
 });

@@ -2,13 +2,14 @@
 // left, and replaces its instances one at a time. test/upgrade/make-streams-data.ts creates the archives.
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { Decimal } from "../../../base/decimal.ts";
 import * as client from "../../../client/index.ts";
 import * as library from "../../../streams/index.ts";
 import { Cluster } from "../../../testing/index.ts";
 import { skipWhen } from "../../parts/missing.ts";
 import { runCluster, temporaryFolder } from "../../process/running-cluster.ts";
 import { dataSets, unpack } from "../../upgrade/archives.ts";
-import { storedSettings } from "../../upgrade/contents.ts";
+import { storedSettings, topicContents } from "../../upgrade/contents.ts";
 import { earlierRelease, isInHistory, recentReleases } from "../../upgrade/earlier-release.ts";
 import {
   applicationId,
@@ -20,6 +21,7 @@ import {
   streamOutputs,
   tableOutputs,
 } from "../../upgrade/streams-program.ts";
+import { firstWithTags, taggedProgram, taggedTopics } from "../../upgrade/tagged-program.ts";
 
 const { Consumer, json, Producer, string, topic } = client;
 const api = { ...client, ...library };
@@ -98,6 +100,22 @@ describe.each(dataSets("streams"))("the application in %s", (dataSet) => {
     const changelogs = [...restored].filter((name) => name.startsWith(`${applicationId}-`));
     if (mode === "with") expect(changelogs).toEqual([]);
     else expect(changelogs).toContain("stored-counts-changelog");
+  });
+});
+
+describe.each(dataSets("streams").slice(firstWithTags - 1))("the values without a codec in %s", (dataSet) => {
+  it.for(["with", "without"])("keep their types %s the state folder", { timeout: 120_000 }, async (mode) => {
+    using folder = unpack(dataSet);
+    await using running = await runCluster({ brokers: 1, path: folder.path, settings: storedSettings(1) });
+    const { bootstrap } = running.cluster;
+    await using producer = new Producer({ bootstrap });
+    await producer.send({ topic: taggedTopics.input, key: "key", value: "2" });
+    const stateFolder = join(folder.path, mode === "with" ? "state" : "empty");
+    await using _application = await taggedProgram({ ...api, Decimal }).start({ bootstrap, stateFolder });
+    const values = [1n, 2n].map((n) => `date ${n}, decimal 0.0${n}, bytes ${n}, bigint ${2n ** 60n + n}`);
+    await expect
+      .poll(async () => (await topicContents(running.admin, bootstrap, taggedTopics.output)).records)
+      .toMatchObject([{ value: values[0] }, { value: values.join(", ") }]);
   });
 });
 
