@@ -28,7 +28,7 @@ const places: readonly Place[] = [
   // Names of tarballs and images. Other mentions, such as the version that a benchmark measured, stay.
   {
     files: "{README.md,CONTRIBUTING.md,client/package/README.md,{docs,examples}/**/*.md}",
-    after: /\bottla(?:-client)?-|(?<!EARLIER_IMAGE=)\bottla:|\bottla, tag: |image\.tag=/,
+    after: /\bottla(?:-client)?-|\bottla:|\bottla, tag: |image\.tag=/,
     isOptional: true,
   },
 ];

@@ -4,10 +4,20 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 
 export interface History {
-  /** Rises by one with each run that passes. */
+  /** Rises by one when all parts of a set have had their turn. */
   readonly turn: number;
-  /** By part: the commit on which it last passed. */
+  /** The parts of the current set that have had it. */
+  readonly hadTurn: readonly string[];
+  /** True if the last run had no time for any part of the set. */
+  readonly isOverdue: boolean;
+  /** The parts that have not passed since they failed. */
+  readonly failed: readonly string[];
+  /** By part: the commit on which it last passed, or else the base of the first run. */
   readonly passedOn: Readonly<Record<string, string>>;
+}
+
+export function newHistory(turn: number): History {
+  return { turn, hadTurn: [], isOverdue: false, failed: [], passedOn: {} };
 }
 
 export function historyPath(): string {
@@ -18,13 +28,16 @@ export function historyPath(): string {
   );
 }
 
-/** Null if there is none, or if it is damaged: without it CI runs more, not less. */
+/** Null if there is none, or if it is damaged. */
 export function readHistory(path: string): History | null {
   if (!existsSync(path)) return null;
   try {
-    const { turn, passedOn } = JSON.parse(readFileSync(path, "utf8")) as History;
-    const hasCommits = Object.values(passedOn).every((commit) => typeof commit === "string");
-    return Number.isSafeInteger(turn) && turn >= 0 && hasCommits ? { turn, passedOn } : null;
+    const history: History = { ...newHistory(-1), ...JSON.parse(readFileSync(path, "utf8")) };
+    const { turn, hadTurn, failed, passedOn } = history;
+    const hasTexts = [hadTurn, failed, Object.values(passedOn)].every((list) =>
+      list.every((one) => typeof one === "string"),
+    );
+    return Number.isSafeInteger(turn) && turn >= 0 && hasTexts ? history : null;
   } catch {
     return null;
   }

@@ -14,22 +14,21 @@ export class Needs implements Disposable {
   readonly #provided = new Map<Need, Promise<Variables>>();
   readonly #folder: string;
   readonly #isInstalling: boolean;
-  readonly #signal: AbortSignal;
 
-  constructor(options: { folder: string; isInstalling: boolean; signal: AbortSignal }) {
+  constructor(options: { folder: string; isInstalling: boolean }) {
     this.#folder = options.folder;
     this.#isInstalling = options.isInstalling;
-    this.#signal = options.signal;
   }
 
   /**
    * Returns the environment variables for a part with these needs. Other parts must not get them: for the
    * compose files, OTTLA_PACKAGE has another meaning. Throws if something cannot be provided.
    */
-  async provide(needs: readonly Need[]): Promise<Variables> {
+  async provide(needs: readonly Need[], signal: AbortSignal): Promise<Variables> {
     const variables: Variables = {};
     for (const need of needs) {
-      const provided = this.#provided.get(need) ?? (need === "package" ? this.#pack() : this.#install(need));
+      const provided =
+        this.#provided.get(need) ?? (need === "package" ? this.#pack(signal) : this.#install(need, signal));
       this.#provided.set(need, provided);
       Object.assign(variables, await provided);
     }
@@ -41,18 +40,18 @@ export class Needs implements Disposable {
     spawnSync("bash", [prepare, "done", String(process.pid)], { stdio: "inherit", timeout: 60_000 });
   }
 
-  async #pack(): Promise<Variables> {
+  async #pack(signal: AbortSignal): Promise<Variables> {
     if (process.env.OTTLA_PACKAGE) return {};
     console.log("  building the package");
-    await this.#run([process.execPath, "scripts/build.ts"]);
+    await this.#run([process.execPath, "scripts/build.ts"], signal);
     const pack = ["npm", "pack", "--silent", "--ignore-scripts", "--offline"];
-    const lines = await this.#run([...pack, "--pack-destination", this.#folder]);
+    const lines = await this.#run([...pack, "--pack-destination", this.#folder], signal);
     return { OTTLA_PACKAGE: join(this.#folder, lines.at(-1)!) };
   }
 
-  async #install(need: Need): Promise<Variables> {
+  async #install(need: Need, signal: AbortSignal): Promise<Variables> {
     if (!this.#isInstalling) return {};
-    const lines = await this.#run(["bash", prepare, need, String(process.pid)]);
+    const lines = await this.#run(["bash", prepare, need, String(process.pid)], signal);
     const settings = lines.map((line) => /^([A-Z][A-Z0-9_]*)=(.*)$/.exec(line));
     return Object.fromEntries(
       settings.filter((match) => match !== null).map(([, name, value]) => [name, value]),
@@ -60,10 +59,10 @@ export class Needs implements Disposable {
   }
 
   /** Returns the lines of its stdout. */
-  async #run(command: readonly string[]): Promise<string[]> {
+  async #run(command: readonly string[], signal: AbortSignal): Promise<string[]> {
     const paths = [join(this.#folder, "stdout"), join(this.#folder, "stderr")] as const;
     const output = [openSync(paths[0], "w"), openSync(paths[1], "w")] as const;
-    const isDone = await runInGroup(command, { signal: this.#signal, output, leavesDaemon: true });
+    const isDone = await runInGroup(command, { signal, output, leavesDaemon: true });
     for (const descriptor of output) closeSync(descriptor);
     const linesOf = (path: string): string[] => readFileSync(path, "utf8").trimEnd().split("\n");
     if (isDone) return linesOf(paths[0]);

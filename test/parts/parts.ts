@@ -39,8 +39,10 @@ export interface Part {
   /** A command instead of test files. It counts as one test. */
   readonly command?: readonly string[];
   readonly needs: readonly Need[];
-  /** The paths that it tests. After a change to them or to its files and fixtures, it runs early. */
+  /** Prefixes of the paths that it tests. reach.ts adds everything that they and its tests load. */
   readonly covers: readonly string[];
+  /** Matches the paths of a feature's sources, if they are spread over many folders. */
+  readonly subject?: RegExp;
 }
 
 /** Tests of the same kind as those of `npm test`, which would double its time. */
@@ -58,13 +60,15 @@ export const componentTests: readonly string[] = [
   "test/schemas/{protobuf,streams-driver,transfer}.test.ts",
   "test/{handlers,mirror}/*.test.ts",
   "test/broker/!(cut-off-broker).test.ts",
-  "test/{console/build,contracts/network,parts/{main,schedule},security/{metadata,quotas}}.test.ts",
+  "test/{console/build,contracts/network,parts/{git,main,reach,schedule},security/{metadata,quotas}}.test.ts",
   "test/scenarios/{aging,raft-random,recreated-topic,virtual-raft}.test.ts",
   "test/streams/{connection-options,deleted-input,old-ends,generated/**/*}.test.ts",
   "testing/!(chaos|fake-timers|leftovers|rack).test.ts",
   "tools/cli/{bench/publish/publish,records/produce,transactions/transactions}.test.ts",
   "tools/operations/mirror/acl-rule.test.ts",
 ];
+
+const securitySubject = /\b(acls?|auth\w*|certificates?|logins?|oauth|quotas?|sasl|scram|secur\w+|tls)\b/;
 
 export const parts: readonly Part[] = [
   {
@@ -134,6 +138,7 @@ export const parts: readonly Part[] = [
     ],
     needs: ["disk-faults"],
     covers: ["cluster/log/", "base/real/", "test/process/"],
+    subject: /\bdisks?\b/,
   },
   {
     name: "operator",
@@ -142,6 +147,7 @@ export const parts: readonly Part[] = [
     files: ["test/operator/*.test.ts", "test/sim/operator/scenarios.test.ts"],
     needs: [],
     covers: ["cluster/", "services/", "test/operator/", "test/sim/operator/"],
+    subject: /recover|salvage/,
   },
   {
     name: "expensive-requests",
@@ -190,6 +196,7 @@ export const parts: readonly Part[] = [
       "services/broker/share/",
       "test/queues/",
     ],
+    subject: /\bshare\b|redrive/,
   },
   {
     name: "handlers",
@@ -259,14 +266,14 @@ export const parts: readonly Part[] = [
     about: "the commands in the operator's manual and the reference, from the packed package",
     files: ["test/manual/operator-pages.test.ts"],
     needs: ["package"],
-    covers: ["docs/operate/", "docs/reference/input-files.md", "tools/cli/"],
+    covers: ["docs/operate/", "docs/reference/", "tools/cli/"],
   },
   {
     name: "site",
     about: "the manual's site in Chromium, wide and narrow: navigation, search, API reference and links",
     files: ["test/site/*.test.ts"],
     needs: ["chromium"],
-    covers: ["docs/site/", "docs/index.md"],
+    covers: ["docs/"],
   },
   {
     name: "type-matrix",
@@ -305,6 +312,7 @@ export const parts: readonly Part[] = [
       "base/real/tls/",
       "test/security/",
     ],
+    subject: securitySubject,
   },
   {
     name: "security-clients",
@@ -312,6 +320,7 @@ export const parts: readonly Part[] = [
     files: ["test/security/**/*.interop.test.ts"],
     needs: ["kcat", "clients", "java", "go"],
     covers: ["services/security/", "proto/security/", "client/connection/", "test/conformance/"],
+    subject: /\b(oauth|sasl|scram|tls)\b/,
   },
   {
     name: "commands",
@@ -376,6 +385,7 @@ export const parts: readonly Part[] = [
       "proto/peer/",
       "services/extra-brokers.ts",
     ],
+    subject: /drain|reassign|voters|metadata-version/,
   },
   {
     name: "processes",
@@ -397,6 +407,7 @@ export const parts: readonly Part[] = [
     files: ["test/process/{churn,memory/*}.test.ts"],
     needs: [],
     covers: ["base/memory-budget.ts", "services/kafka/", "services/broker/", "cluster/log/"],
+    subject: /memory-budget/,
   },
   {
     name: "conformance",
@@ -424,7 +435,15 @@ export const parts: readonly Part[] = [
     about: "the client, Streams and the replacement for kafkajs against Apache Kafka",
     command: ["node", "test/conformance/apache-kafka-main.ts"],
     needs: ["kafka"],
-    covers: ["client/", "proto/kafka/", "test/conformance/", "test/kafkajs/", "cluster/share/"],
+    covers: [
+      "client/",
+      "proto/kafka/",
+      "test/conformance/",
+      "test/kafkajs/",
+      "cluster/share/",
+      "streams/",
+      "test/queues/",
+    ],
   },
   {
     name: "moving",
@@ -437,6 +456,7 @@ export const parts: readonly Part[] = [
       "cluster/replication/mirror-appends.ts",
       "test/moving/",
     ],
+    subject: /mirror|copied-offsets|adopt/,
   },
   {
     name: "consensus",
@@ -454,6 +474,7 @@ export const parts: readonly Part[] = [
       "package.json",
       "scripts/build",
       "client/package/",
+      "data/",
       "bin/",
       "examples/",
       "client/kafkajs/",
@@ -509,7 +530,7 @@ export const parts: readonly Part[] = [
     about: "the image, compose files, OttlaContainer and the end of the tutorial, with a Docker daemon",
     files: ["test/containers/*.test.ts"],
     needs: ["containers", "kcat", "databases"],
-    covers: ["docs/tutorial.md", "deploy/", "testing/testcontainers/", "services/config/"],
+    covers: ["docs/tutorial.md", "deploy/", ".dockerignore", "testing/testcontainers/", "services/config/"],
   },
   {
     name: "kubernetes",
@@ -524,6 +545,7 @@ export const parts: readonly Part[] = [
     files: ["test/monitoring/*.test.ts"],
     needs: ["helm", "prometheus"],
     covers: ["services/monitoring/", "deploy/monitoring/", "deploy/helm/", "test/monitoring/"],
+    subject: /metrics|monitoring/,
   },
   {
     name: "regression-seeds",

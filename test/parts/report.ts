@@ -3,7 +3,8 @@ import { isFailed, type TestResult } from "./results.ts";
 
 export interface PartResult {
   readonly name: string;
-  readonly ended: "passed" | "failed" | "stopped";
+  /** "deferred": its time was up before any test had failed. Unlike "stopped", that does not fail the run. */
+  readonly ended: "passed" | "failed" | "stopped" | "deferred";
   readonly seconds: number;
   readonly results: readonly TestResult[];
 }
@@ -33,6 +34,7 @@ export function countsOf(results: readonly TestResult[]): string {
 
 /** A command counts as one test if it has none of its own, or if it failed although none of them did. */
 function testsOf({ name, ended, results }: PartResult): readonly TestResult[] {
+  if (ended === "deferred") return results;
   if (ended === "passed")
     return results.length > 0 ? results : [{ file: "", name, state: "passed", why: "" }];
   if (ended === "failed" && results.some(isFailed)) return results;
@@ -48,7 +50,7 @@ export function reportOf(parts: readonly PartResult[]): { text: string; isPassed
     const flaky = part.results.filter(({ state }) => state === "flaky").length;
     const counts = `${countsOf(testsOf(part))}${flaky > 0 ? `; ${flaky} flaky` : ""}`;
     const seconds = String(part.seconds).padStart(4);
-    return `${part.name.padEnd(width)}  ${part.ended.padEnd(7)} ${seconds} s  (${counts})`;
+    return `${part.name.padEnd(width)}  ${part.ended.padEnd(8)}${seconds} s  (${counts})`;
   });
   const tests = parts.flatMap(testsOf);
   const lines = ["", "== Results", ...rows, "", ...detailsOf(tests), countsOf(tests)];

@@ -1,67 +1,145 @@
-// test: CI runs every part regularly, and sooner after a change.
+// test: CI runs what failed and what changed, keeps to its hour, and still gives every part its turn.
 import { describe, expect, it } from "vitest";
-import type { History } from "./history.ts";
+import { follow } from "./follow.ts";
+import { type History, newHistory } from "./history.ts";
 import { type Part, parts } from "./parts.ts";
 import type { PartResult } from "./report.ts";
-import { fixedList, historyAfter, lastEarlyMinute, partNamed, planOf, sets } from "./schedule.ts";
+import { type Clone, fixedList, historyAfter, planOf, sets } from "./schedule.ts";
 
-const namesOf = (some: readonly Part[]): string[] => some.map(({ name }) => name);
-const outside = ["simulation", "mutants"];
-const inCi = namesOf(parts).filter((name) => !outside.includes(name));
-const passed = (name: string): PartResult => ({ name, ended: "passed", seconds: 1, results: [] });
-const allPassed = (turn: number): History => ({
-  turn,
-  passedOn: Object.fromEntries(inCi.map((name) => [name, "old"])),
-});
-/** The turn after that of the part's set. */
-const turnAfter = (name: string): number => sets.findIndex((set) => set.parts.includes(name)) + 1;
+const namesOf = (some: readonly { name: string }[]): string[] => some.map(({ name }) => name);
+const inCi = namesOf(parts).filter((name) => !["simulation", "mutants"].includes(name));
+const rotating = sets.flatMap((set) => set.parts);
+
+/** A clone at the commit "head". `ages` has the paths that differ from every other commit. */
+function cloneWith(ages: Record<string, number>): Clone {
+  return { base: "base", changedSince: (commit) => new Map(commit === "head" ? [] : Object.entries(ages)) };
+}
+const touchedBy = (ages: Record<string, number>): string[] =>
+  namesOf(planOf(newHistory(0), cloneWith(ages)).touched);
+const everything = cloneWith({ "package-lock.json": 0, "proto/mirror.ts": 0 });
+
+/**
+ * A run on a virtual clock. The fixed list takes `fixedMinutes` in all, and every other part `partMinutes`.
+ */
+async function simulate(
+  history: History,
+  clone: Clone,
+  { fixedMinutes = 32, partMinutes = 4, failing = "", commit = "head" } = {},
+): Promise<{ history: History; finished: string[]; minutes: number }> {
+  const plan = planOf(history, clone);
+  const done: PartResult[] = [];
+  let minutes = 0;
+  const part = async ({ name }: Part, withinMs = Infinity): Promise<void> => {
+    const needed = fixedList.includes(name) ? fixedMinutes / fixedList.length : partMinutes;
+    const ended = needed > withinMs / 60_000 ? "deferred" : name === failing ? "failed" : "passed";
+    minutes += Math.min(needed, withinMs / 60_000);
+    done.push({ name, ended, seconds: 0, results: [] });
+  };
+  await follow(plan, { part }, () => minutes);
+  const finished = namesOf(done.filter(({ ended }) => ended !== "deferred"));
+  return { history: historyAfter(history, plan, done, commit), finished, minutes: Math.round(minutes) };
+}
 
 describe("the schedule", () => {
   it("has every part in the fixed list or in one set, except the two longest", () => {
-    expect([...fixedList, ...sets.flatMap((set) => set.parts)].sort()).toEqual(inCi.toSorted());
+    expect([...fixedList, ...rotating].sort()).toEqual(inCi.toSorted());
   });
 
-  it("begins with the README's test command", () => {
-    expect(planOf(allPassed(0), () => []).fixed[0]?.command).toEqual(["npm", "test"]);
+  it("runs npm test, the rest of the fixed list, the touched parts and then the set", async () => {
+    const { finished } = await simulate(newHistory(0), cloneWith({ "test/deploy/helm.test.ts": 0 }), {
+      partMinutes: 1,
+    });
+    expect(finished).toEqual(["everyday", ...fixedList.slice(1), "deploy", ...sets[0]!.parts]);
   });
 
-  it("runs every part within any eight runs, even if there is no time for early ones", () => {
-    let history: History = { turn: 1_001, passedOn: {} };
-    const runs: string[][] = [];
-    for (let run = 0; run < 11; run++) {
-      const { fixed, due } = planOf(history, () => ["client/core.ts"]);
-      runs.push(namesOf([...fixed, ...due]));
-      history = historyAfter(history, runs.at(-1)!.map(passed), `commit ${run}`);
-      if (run >= 7) expect(new Set(runs.slice(-8).flat())).toEqual(new Set(inCi));
-    }
+  it("runs a failed part first until it passes, whatever has changed", async () => {
+    const failing = sets[0]!.parts[0]!;
+    const first = await simulate(newHistory(0), cloneWith({}), { failing });
+    const second = await simulate(first.history, cloneWith({}), { failing });
+    const third = await simulate(second.history, cloneWith({}));
+    expect([second.finished[0], third.finished[0]]).toEqual([failing, failing]);
+    expect(third.history.failed).toEqual([]);
   });
 
-  it("runs a part early after a change to what it covers, or to its own files", () => {
-    const earlyAfter = (path: string) => namesOf(planOf(allPassed(turnAfter("deploy")), () => [path]).early);
-    expect(earlyAfter("deploy/Dockerfile")).toContain("deploy");
-    expect(earlyAfter("test/deploy/helm.test.ts")).toEqual(["deploy"]);
-    expect(earlyAfter("test/deploy/chart.ts")).toContain("deploy");
-    expect(earlyAfter("LICENSE")).toEqual([]);
+  it.each([
+    [16, 2],
+    [32, 4],
+    [32, 14],
+    [51, 8],
+    [51, 28],
+    [59, 28],
+  ])(
+    "ends within the hour if all is touched, the fixed list takes %i minutes and a part %i",
+    async (fixedMinutes, partMinutes) => {
+      const { minutes, finished, history } = await simulate(newHistory(0), everything, {
+        fixedMinutes,
+        partMinutes,
+      });
+      expect(minutes).toBeLessThanOrEqual(60);
+      expect(history.failed).toEqual([]);
+      // The deferred parts stay touched even if the base moves on, as after a push or a release.
+      const { touched } = planOf(history, { ...everything, base: "head" });
+      expect(namesOf(touched).sort()).toEqual(rotating.filter((name) => !finished.includes(name)).sort());
+    },
+  );
+
+  it.each([
+    [32, 4],
+    [32, 14],
+    [51, 14],
+  ])(
+    "reaches every part although each commit touches all, the fixed list takes %i minutes and a part %i",
+    async (fixedMinutes, partMinutes) => {
+      let history = newHistory(1_001);
+      const left = new Set(inCi);
+      for (let count = 0; count < 2 * rotating.length; count++) {
+        const run = await simulate(history, everything, { fixedMinutes, partMinutes, commit: `${count}` });
+        expect(run.minutes).toBeLessThanOrEqual(68);
+        for (const name of run.finished) left.delete(name);
+        history = run.history;
+      }
+      expect([...left]).toEqual([]);
+    },
+  );
+
+  it("can begin with any part of a set, so that new machines reach its last ones too", () => {
+    const firsts = Array.from({ length: 200 }, (_, turn) => planOf(newHistory(turn), cloneWith({})).due[0]!);
+    expect(new Set(namesOf(firsts))).toEqual(new Set(rotating));
   });
 
-  it("compares each part with the commit on which it last passed", () => {
-    const history = historyAfter(allPassed(turnAfter("deploy") - 1), [passed("deploy")], "new");
-    const changedSince = (commit: string) => (commit === "old" ? ["deploy/Dockerfile"] : []);
-    expect(namesOf(planOf(history, changedSince).early)).not.toContain("deploy");
+  it("passes over a part that is too long for the machine", async () => {
+    const { history } = await simulate({ ...newHistory(0), isOverdue: true }, everything, {
+      partMinutes: 50,
+    });
+    expect(history.hadTurn).toEqual([sets[0]!.parts[0]]);
+  });
+});
+
+describe("the touched parts", () => {
+  it.each([
+    ["cluster/controller/acls.ts", "security"],
+    ["base/real/http-logins.ts", "security"],
+    ["proto/mirror.ts", "moving"],
+    ["streams/task/task.ts", "apache-kafka"],
+    ["test/deploy/chart.ts", "deploy"],
+    ["deploy/a-deleted-file", "containers"],
+  ])("after a change to %s have %s among the first", (path, name) => {
+    expect(touchedBy({ [path]: 0 }).slice(0, 6)).toContain(name);
   });
 
-  it("runs a part early if it has no commit, or one that this clone lacks", () => {
-    const turn = turnAfter("deploy");
-    expect(planOf({ turn, passedOn: {} }, () => []).early).toContain(partNamed("deploy"));
-    expect(planOf(allPassed(turn), () => null).early).toContain(partNamed("deploy"));
+  it("are none after a change that no part loads", () => {
+    expect(touchedBy({ LICENSE: 0, "base/version.test.ts": 0 })).toEqual([]);
   });
 
-  it("leaves time for early parts on a slow machine too, but not close to the time limit", () => {
-    expect([37, 43, 70].map(lastEarlyMinute)).toEqual([46, 48, 48]);
+  it("begin with the newer of two changes", () => {
+    const helm = "test/deploy/helm.test.ts";
+    const voters = "test/process/voters.test.ts";
+    expect(touchedBy({ [helm]: 1, [voters]: 9 })).toEqual(["deploy", "scaling"]);
+    expect(touchedBy({ [helm]: 9, [voters]: 1 })).toEqual(["scaling", "deploy"]);
   });
 
-  it("does not take a part that skipped tests for passed", () => {
-    const results = [{ file: "a", name: "b", state: "skipped", why: "no helm" }] as const;
-    expect(historyAfter(allPassed(0), [{ ...passed("deploy"), results }], "new").passedOn.deploy).toBe("old");
+  it("are all if the clone has no commit to compare with", () => {
+    const history = { ...newHistory(0), passedOn: { deploy: "rewritten" } };
+    expect(namesOf(planOf(history, { base: "absent", changedSince: () => null }).touched)).toEqual(rotating);
   });
 });

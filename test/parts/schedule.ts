@@ -1,9 +1,11 @@
-// test: when CI runs each part. The fixed list always runs, and eight sets take turns. On two slow cores the
-// list takes about 32 minutes and a set up to 28. Only `simulation` and `mutants` are too long for CI.
-import { withFixtures } from "./fixtures.ts";
+// test: which parts CI wants to run; follow.ts fits them into its time. On two slow cores the fixed list
+// takes about 32 minutes and a set up to 28. Only `simulation` and `mutants` are too long for CI.
+import type { Changes } from "./git.ts";
 import type { History } from "./history.ts";
-import { filesOf, type Part, parts } from "./parts.ts";
+import { type Part, parts } from "./parts.ts";
+import { distancesFrom } from "./reach.ts";
 import type { PartResult } from "./report.ts";
+import { isFailed } from "./results.ts";
 
 export const fixedList: readonly string[] = [
   "everyday",
@@ -75,32 +77,78 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
 ];
 
+/** A change counts half as much after this many commits. */
+const halfLifeCommits = 25;
+
+/** In the order in which they run. A part can be in several lists, but runs once. */
 export interface Plan {
+  readonly failed: readonly Part[];
   readonly fixed: readonly Part[];
-  /** The set whose turn it is. */
+  /** The first of `due`, if the last run had no time for the set. */
+  readonly overdue: readonly Part[];
+  /**
+   * The parts of all sets that a change has touched since they last passed, the most directly touched first.
+   */
+  readonly touched: readonly Part[];
+  /** The set whose turn it is, and what is left of it. */
   readonly set: string;
   readonly due: readonly Part[];
-  /** Parts of the other sets that a change has touched since they last passed. */
-  readonly early: readonly Part[];
+  /** By part, the commit that it was compared with. */
+  readonly bases: Readonly<Record<string, string>>;
 }
 
-/** `changedSince` returns the paths that differ from a commit, or null if the commit is unknown. */
-export function planOf(history: History, changedSince: (commit: string) => readonly string[] | null): Plan {
-  const first = history.turn % sets.length;
-  const due = sets[first]!;
-  const waiting = [...sets.slice(first + 1), ...sets.slice(0, first)];
-  const isTouched = (part: Part): boolean => {
-    const commit = history.passedOn[part.name];
-    const changed = commit === undefined ? null : changedSince(commit);
-    const own = filesOf([part]).flatMap((file) => withFixtures(file).map(({ path }) => path));
-    const covered = [...part.covers, ...own, "package-lock.json"];
-    return changed === null || changed.some((path) => covered.some((prefix) => path.startsWith(prefix)));
-  };
+export interface Clone {
+  /** For parts that have not passed on any commit of this clone. */
+  readonly base: string;
+  /** Null if the commit is unknown. */
+  changedSince(commit: string): Changes | null;
+}
+
+const rotating: readonly Part[] = sets.flatMap((set) => set.parts.map(partNamed));
+let distances: ReadonlyMap<Part, (path: string) => number> | undefined;
+
+/**
+ * A changed file counts for more the closer it is to the part, the fewer parts are as close, and the newer it
+ * is.
+ */
+function urgencyOf(part: Part, changes: Changes): number {
+  distances ??= new Map(rotating.map((one) => [one, distancesFrom(one)]));
+  let urgency = 0;
+  for (const [path, age] of changes) {
+    const distance = distances.get(part)!(path);
+    const asClose = [...distances.values()].filter((distanceOf) => distanceOf(path) <= distance);
+    urgency += 2 ** -(distance + age / halfLifeCommits) / asClose.length;
+  }
+  return urgency;
+}
+
+export function planOf(history: History, { base, changedSince }: Clone): Plan {
+  const commits = new Set([base, ...Object.values(history.passedOn)]);
+  const changes = new Map([...commits].map((commit) => [commit, changedSince(commit)]));
+  const rated = rotating.map((part) => {
+    const passedOn = history.passedOn[part.name] ?? base;
+    const commit = changes.get(passedOn) ? passedOn : base;
+    const changed = changes.get(commit);
+    // A shallow clone may lack the base too, and then anything may have changed.
+    return { part, commit, urgency: changed ? urgencyOf(part, changed) : 1 };
+  });
+  const set = sets[history.turn % sets.length]!;
+  // A new machine may have time for only one part of the set, so that must not always be the same.
+  const first = Math.floor(history.turn / sets.length) % set.parts.length;
+  const due = [...set.parts.slice(first), ...set.parts.slice(0, first)]
+    .filter((name) => !history.hadTurn.includes(name))
+    .map(partNamed);
   return {
+    failed: parts.filter(({ name }) => history.failed.includes(name)),
     fixed: fixedList.map(partNamed),
-    set: due.name,
-    due: due.parts.map(partNamed),
-    early: waiting.flatMap((set) => set.parts.map(partNamed)).filter(isTouched),
+    overdue: history.isOverdue ? due.slice(0, 1) : [],
+    touched: rated
+      .filter(({ urgency }) => urgency > 0)
+      .sort((a, b) => b.urgency - a.urgency)
+      .map(({ part }) => part),
+    set: set.name,
+    due,
+    bases: Object.fromEntries(rated.map(({ part, commit }) => [part.name, commit])),
   };
 }
 
@@ -111,19 +159,34 @@ export function partNamed(name: string): Part {
 }
 
 /**
- * After a run that passed. `commit` is null if files were not committed. A part that skipped tests has not
- * shown that the commit is good.
+ * A part that has not passed keeps its base, and so stays touched. `commit` is null if files were not
+ * committed.
  */
-export function historyAfter(history: History, done: readonly PartResult[], commit: string | null): History {
-  const complete = done.filter(({ results }) => !results.some(({ state }) => state === "skipped"));
-  const passed = commit === null ? {} : Object.fromEntries(complete.map(({ name }) => [name, commit]));
-  return { turn: history.turn + 1, passedOn: { ...history.passedOn, ...passed } };
-}
-
-/**
- * The minute after which no early part starts, given the minute at which the due ones ended. The longest part
- * takes about fourteen, and a run should end within the hour.
- */
-export function lastEarlyMinute(dueEnded: number): number {
-  return Math.min(48, Math.max(46, dueEnded + 5));
+export function historyAfter(
+  history: History,
+  plan: Plan,
+  done: readonly PartResult[],
+  commit: string | null,
+): History {
+  const namesWith = (isWanted: (result: PartResult) => boolean): string[] =>
+    done.filter(isWanted).map(({ name }) => name);
+  const passed = namesWith(({ ended }) => ended === "passed");
+  const failed = namesWith(({ ended, results }) => ended === "failed" || results.some(isFailed));
+  // A part that is too long for this machine even when it goes first must not hold up the others for ever.
+  const tooLong = namesWith(({ name, ended }) => ended === "deferred" && name === plan.overdue[0]?.name);
+  const served = [...passed, ...failed, ...tooLong];
+  const hadTurn = plan.due.map(({ name }) => name).filter((name) => served.includes(name));
+  const isSetDone = hadTurn.length === plan.due.length;
+  return {
+    turn: history.turn + (isSetDone ? 1 : 0),
+    hadTurn: isSetDone ? [] : [...history.hadTurn, ...hadTurn],
+    isOverdue: !isSetDone && hadTurn.length === 0,
+    failed: [...new Set([...plan.failed.map(({ name }) => name), ...failed])].filter(
+      (name) => !passed.includes(name),
+    ),
+    passedOn: {
+      ...plan.bases,
+      ...(commit !== null && Object.fromEntries(passed.map((name) => [name, commit]))),
+    },
+  };
 }
