@@ -19,6 +19,10 @@ jobs:
     permissions: { contents: read }
     uses: ./.github/workflows/test.yml
 
+  all-parts:
+    permissions: { contents: read }
+    uses: ./.github/workflows/all-parts.yml
+
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
@@ -90,7 +94,7 @@ jobs:
 
   # These can be replaced, unlike a version on npm, so they go first.
   image-and-chart:
-    needs: [test, build, build-site]
+    needs: [test, all-parts, build, build-site]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     environment: release

@@ -14,17 +14,21 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  test:
+  linux:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 75
+    steps:
+      # Upgrade tests run the commits of earlier releases.
+      - uses: actions/checkout@v6
+        with: { fetch-depth: 0, persist-credentials: false }
+      - run: bash .github/on-debian.sh --fixed
+
+  # Only Debian can install the foreign clients, so their tests in `npm test` are skipped here.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
         with: { fetch-depth: 0, persist-credentials: false }
       - uses: ./.github/actions/install
-      - uses: actions/setup-python@v6
-        with: { python-version: "3.11" }
-      - name: Install the foreign clients, whose tests would otherwise be skipped
-        run: |
-          sudo bash deploy/ci/prepare.sh kcat
-          bash deploy/ci/prepare.sh clients
-      - run: npm test
+      - run: npm run test:full -- everyday components build demo seeds schemas stored-data

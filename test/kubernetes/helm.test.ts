@@ -5,13 +5,12 @@ import { initSecurity } from "../../tools/cli/security/init/init.ts";
 import { chart, type Values } from "../deploy/chart.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
-import { earlierRelease, isInHistory } from "../upgrade/earlier-release.ts";
+import { earlierRelease, isInHistory, lastRelease } from "../upgrade/earlier-release.ts";
 import { type Kubernetes, missingKubernetes, openKubernetes } from "./cluster.ts";
 import { type Load, startLoad } from "./load.ts";
 import { eventually, imageValues, Release } from "./release.ts";
 
-const release04 = "a3b05c52";
-const missing = isInHistory(release04) ? missingKubernetes() : "this clone lacks the commit of release 0.4";
+const missing = isInHistory(lastRelease) ? missingKubernetes() : "this clone lacks the last release";
 const timeout = 600_000;
 const options = { ...skipWhen(missing), timeout };
 const stack = new AsyncDisposableStack();
@@ -23,7 +22,7 @@ const report = (text: string): boolean => process.stdout.write(`  ${text}\n`);
 
 beforeAll(async () => {
   if (missing !== null) return;
-  const earlier = stack.use(earlierRelease(release04));
+  const earlier = stack.use(earlierRelease(lastRelease));
   earlierChart = join(earlier.tree, "deploy/helm/ottla");
   kubernetes = stack.use(await openKubernetes(earlier));
 }, timeout);
@@ -140,7 +139,7 @@ describe("a new release", options, () => {
   });
 });
 
-describe("a release of 0.4 under load", options, () => {
+describe("an installation of the last release under load", options, () => {
   let release: Release;
   let load: Load;
   let hasFailed = false;
@@ -192,7 +191,7 @@ describe("a release of 0.4 under load", options, () => {
     expect(await settingsOf(2)).toContain("log.retention.hours=200");
   });
 
-  step("rolls back to 0.4", async () => {
+  step("rolls back to the last release", async () => {
     await release.helm(["rollback", "events"]);
     await release.settle();
     expect(await images()).toEqual(Array(3).fill(kubernetes.images.earlier));

@@ -46,7 +46,7 @@ async function transact(id) {
   for (; ; committed[id]++) {
     const beganMs = performance.now();
     const attempt = () => own.transaction((one) => Promise.all(records.map((record) => one.send(record))));
-    // A node of 0.4 can dial a replaced pod's old address for longer than a transaction may take.
+    // While pods are replaced, a transaction can time out.
     while (!(await attempt().catch(({ message }) => console.log(message)))) await sleep(500);
     transactionMs = Math.max(transactionMs, Math.round(performance.now() - beganMs));
     await sleep(200);

@@ -7,10 +7,19 @@ import { type Ran, root } from "../package/installed-project.ts";
 
 const folder = join(root, ".github/workflows");
 
+interface Job {
+  readonly uses?: string;
+  readonly needs?: string | readonly string[];
+  readonly permissions?: Readonly<Record<string, string>>;
+  readonly steps?: readonly object[];
+}
+
+export function jobsOf(file: string): Record<string, Job> {
+  return parse(readFileSync(join(folder, file), "utf8")).jobs;
+}
+
 export const steps: readonly { id?: string; run?: string }[] = readdirSync(folder)
-  .flatMap((file) =>
-    Object.values<{ steps?: object[] }>(parse(readFileSync(join(folder, file), "utf8")).jobs),
-  )
+  .flatMap((file) => Object.values(jobsOf(file)))
   .flatMap((job) => job.steps ?? []);
 
 export function scriptOf(id: string): string {

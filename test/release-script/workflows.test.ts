@@ -7,7 +7,8 @@ import { root } from "../package/installed-project.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { parts } from "../parts/parts.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
-import { bash, scriptOf, steps } from "./workflow-steps.ts";
+import { lastRelease } from "../upgrade/earlier-release.ts";
+import { bash, jobsOf, scriptOf, steps } from "./workflow-steps.ts";
 
 const missing =
   bash("command -v actionlint && command -v shellcheck", root).status === 0
@@ -31,23 +32,43 @@ function outputsOf(
 }
 
 it("actionlint and ShellCheck find no problem", { ...skipWhen(missing), timeout: 60_000 }, () => {
-  expect(bash("actionlint", root)).toEqual({ status: 0, output: "" });
+  expect(bash("actionlint && shellcheck .github/*.sh", root)).toEqual({ status: 0, output: "" });
 });
 
 it("no script contains an expression, whose value would run as code", () => {
   expect(steps.filter(({ run }) => run?.includes("${{"))).toEqual([]);
 });
 
-it("the schedule runs every part", () => {
+it("all-parts.yml runs every part", () => {
   const matrix: string[] = JSON.parse(outputsOf(scriptOf("parts"), root).parts!);
   const ownJobs = steps.flatMap(({ run }) => /^npm run test:full -- (\S+)$/.exec(run ?? "")?.[1] ?? []);
   expect([...matrix, ...ownJobs].sort()).toEqual(parts.map(({ name }) => name).sort());
 });
 
+it("a tag publishes nothing before every part has passed", () => {
+  const jobs = jobsOf("release.yml");
+  const awaitedBy = (name: string): unknown[] => [
+    jobs[name]!.uses,
+    ...[jobs[name]!.needs ?? []].flat().flatMap(awaitedBy),
+  ];
+  const publishing = Object.keys(jobs).filter((name) =>
+    Object.values(jobs[name]!.permissions!).includes("write"),
+  );
+  expect(publishing).toContain("npm");
+  for (const name of publishing) expect(awaitedBy(name), name).toContain("./.github/workflows/all-parts.yml");
+});
+
+it("the workflows name only parts that exist", () => {
+  const named = steps.flatMap(
+    ({ run }) => /^npm run test:full -- (.+)$/.exec(run ?? "")?.[1]?.split(" ") ?? [],
+  );
+  expect(parts.map(({ name }) => name)).toEqual(expect.arrayContaining(named));
+});
+
 it("the kind cluster gets the release that its test upgrades from", () => {
   const read = (path: string): string => readFileSync(join(root, path), "utf8");
-  const [, commit] = /EARLIER_COMMIT: (\w+)/.exec(read(".github/workflows/scheduled.yml"))!;
-  expect(read("test/kubernetes/helm.test.ts")).toContain(`"${commit}"`);
+  const [, commit] = /EARLIER_COMMIT: (\w+)/.exec(read(".github/workflows/all-parts.yml"))!;
+  expect(commit).toBe(lastRelease);
 });
 
 it.each([
