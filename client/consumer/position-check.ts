@@ -42,6 +42,8 @@ export interface ResetRole {
 
 export class PositionCheck {
   readonly offsetResetOf: (topic: string) => ConsumerSettings["offsetReset"];
+  /** Set by the consumer's group. */
+  isMembershipInDoubt: (() => Promise<boolean>) | null = null;
   readonly #role: ResetRole;
   readonly #env: ClientEnv;
   readonly #cluster: Cluster;
@@ -163,11 +165,18 @@ export class PositionCheck {
     const { cache, topicIds } = this.#cluster;
     const what = `read ${topic}-${partition} at offset ${position}`;
     const present = cache.topic(topic)!;
-    if (!(await topicIds.isGone(topic, reader.topicId!, cache.brokers)))
+    // After a failover, the topic is a copy. A member then has to rejoin, and gets the copied offsets.
+    if (
+      !(await topicIds.isGone(topic, reader.topicId!, cache.brokers)) ||
+      (await this.isMembershipInDoubt?.())
+    )
       throw brokerError(what, ErrorCode.INCONSISTENT_TOPIC_ID);
     if (reader.version !== version) return;
     if (offsetResetOf(this.#settings, topic) === "error")
-      throw new ClientError("TOPIC_REPLACED", `${what}: the topic was deleted and created again`);
+      throw new ClientError(
+        "TOPIC_REPLACED",
+        `${what}: the topic was deleted and created again, or has moved to another cluster`,
+      );
     if (reader.isAssignedById) {
       // The group assigns the new topic's partition separately, perhaps to another member, and revokes this
       // one. Continuing here would read its records twice.

@@ -4,6 +4,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import { ErrorCode } from "../../proto/errors.ts";
+import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { AssignedPartitions } from "../consumer/assigned-partitions.ts";
 import type { ConsumerSettings } from "../consumer/consumer-options.ts";
@@ -174,6 +175,7 @@ export class GroupSession {
       offsetResetOf: check.offsetResetOf,
       lookUp: (queries) => check.lookUp(queries),
     });
+    check.isMembershipInDoubt = () => this.#isMembershipInDoubt();
     this.#coordinator = coordinator;
     this.#topics = topics;
     this.#starts = starts;
@@ -223,6 +225,22 @@ export class GroupSession {
   get isSessionConfirmed(): boolean {
     const member = this.#membership?.member;
     return member instanceof ClassicMembership && member.isSessionConfirmed;
+  }
+
+  /** True if this is a classic member that the coordinator does not confirm now. Never rejects. */
+  async #isMembershipInDoubt(): Promise<boolean> {
+    if (!(this.#membership?.member instanceof ClassicMembership)) return false;
+    const { memberId, generationOrMemberEpoch: generationId } = this.identity;
+    const { groupId, settings } = this.#deps;
+    const response = await this.#coordinator
+      .request(
+        "group",
+        apis.Heartbeat,
+        { groupId, memberId, generationId },
+        { timeoutMs: settings.requestTimeoutMs },
+      )
+      .catch(() => null);
+    return response?.errorCode !== ErrorCode.NONE;
   }
 
   get metadata(): GroupMetadata {
