@@ -77,6 +77,14 @@ export function deletedNoteKey(name: string, sourceClusterId: string, sourceTopi
   return `${deletedNotePrefix}${sourceClusterId} ${sourceTopicId} ${name}`;
 }
 
+/**
+ * The note of where a copy's partitions ended when it became writable: its `sinceMs`, a space, and the
+ * offsets with commas between them. Later offsets hold other records than they did at the source.
+ */
+export function endsNoteKey(topicId: Uuid): string {
+  return `ends ${topicId}`;
+}
+
 /** For clients whose write is refused. */
 export function readOnlyText(topic: string, mirror: Pick<TopicMirror, "state" | "sourceClusterId">): string {
   return isCopy(mirror)
@@ -87,7 +95,11 @@ export function readOnlyText(topic: string, mirror: Pick<TopicMirror, "state" | 
 }
 
 /** DescribeConfigs lists these for a topic with a TopicMirror, so that read rights suffice to see them. */
-export const mirrorSettings = { state: "ottla.mirror.state", origins: "ottla.mirror.origins" } as const;
+export const mirrorSettings = {
+  state: "ottla.mirror.state",
+  origins: "ottla.mirror.origins",
+  ends: "ottla.mirror.ends",
+} as const;
 
 /**
  * Leader epochs that mark a group offset as copied: by the running mirror, or by a promotion. Consumers see

@@ -20,7 +20,7 @@ import type {
   DeleteTopicsRequest,
   DeleteTopicsResponse,
 } from "../../proto/kafka/generated/messages.ts";
-import { deletedNoteKey, hasMovedHere, isCopy } from "../../proto/mirror.ts";
+import { deletedNoteKey, endsNoteKey, hasMovedHere, isCopy } from "../../proto/mirror.ts";
 import { topicNameProblem } from "../../proto/topic-name.ts";
 import type { Steps } from "../machine/steps.ts";
 import { deadLetterTopicConfig, isUnstorableDefault, shareGroupsProblem } from "../metadata/group-configs.ts";
@@ -452,6 +452,8 @@ export function decideDeleteTopics(
         key: deletedNoteKey(name, mirror.sourceClusterId, mirror.sourceTopicId),
         value: "",
       });
+    if (image.mirrorNotes.has(endsNoteKey(topicId)))
+      records.push({ type: "MirrorNote", key: endsNoteKey(topicId), value: null });
     records.push({ type: "RemoveTopic", topicId });
     return { name, topicId, errorCode: ErrorCode.NONE, errorMessage: null };
   });

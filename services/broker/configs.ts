@@ -9,7 +9,7 @@ import type { RequestContext } from "../../proto/broker-api.ts";
 import { configResourceTypes } from "../../proto/config-resources.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis, type RequestOf, type ResponseOf } from "../../proto/kafka/apis.ts";
-import { mirrorSettings } from "../../proto/mirror.ts";
+import { endsNoteKey, mirrorSettings } from "../../proto/mirror.ts";
 import { isTopicName } from "../../proto/topic-name.ts";
 import { configSource, dynamicNames, type SettingSynonym } from "../config/dynamic-settings.ts";
 import { schemasUrlSetting } from "../config/schema-settings.ts";
@@ -192,6 +192,8 @@ function topicConfigs(deps: BrokerDeps, topicName: string): Described[] {
 function mirrorConfigs({ metadata }: BrokerDeps, topicName: string): Described[] {
   const mirror = findMirror(metadata.image, topicName);
   if (mirror === undefined) return [];
+  const { mirrorNotes, topicIdsByName } = metadata.image;
+  const [sinceMs, ends = ""] = mirrorNotes.get(endsNoteKey(topicIdsByName.get(topicName)!))?.split(" ") ?? [];
   const row = (name: string, text: string, doc: string): Described => ({
     definition: setting(name, string, null, doc),
     readOnly: true,
@@ -200,6 +202,9 @@ function mirrorConfigs({ metadata }: BrokerDeps, topicName: string): Described[]
   return [
     row(mirrorSettings.state, mirror.state, "The state that `ottla mirror` has given this topic."),
     row(mirrorSettings.origins, mirror.origins.join(), "The topics whose offsets this one shares."),
+    ...(Number(sinceMs) === mirror.sinceMs
+      ? [row(mirrorSettings.ends, ends, "Where the copied records end, by partition.")]
+      : []),
   ];
 }
 

@@ -7,7 +7,7 @@ import { type GroupOffset, ProducerClient, readTable } from "../../client/shells
 import { StreamsError } from "../errors.ts";
 import { adoptKey, type Manifest, manifestName, startKey } from "../plan/manifest.ts";
 import { decodePosition, positionsName } from "../plan/positions.ts";
-import { isMoved, readOrigins, withCurrentIds } from "../runtime/topics/moved-topics.ts";
+import { isMoved, readLineage, withCurrentIds } from "../runtime/topics/moved-topics.ts";
 import { resettingError } from "../runtime/topics/topic-checks.ts";
 import {
   type ClusterAccess,
@@ -53,7 +53,10 @@ export async function planAdoption(access: ClusterAccess, application: string): 
   const absent = names.filter((name) => !listed.has(name));
   await checkVisible(admin, absent);
   const topics = names.filter((name) => listed.has(name));
-  const copies = new TopicCopies(manifest, await describeCopies(access, topics, listed));
+  const unread = new Set(
+    inputs.flatMap(({ topic, topicId }) => (topicId === listed.get(topic)?.topicId ? [] : topic)),
+  );
+  const copies = new TopicCopies(manifest, await describeCopies(access, topics, listed, unread));
   const offsets = traces.offsets.filter(({ topic }) => listed.has(topic));
   const positions = inputs.filter((position) => copies.hasStateOf(position));
   const warnings = await checkCopy(access, { application, manifest, used, copies, offsets, positions });
@@ -101,16 +104,21 @@ async function readStored(
   return listed.has(topic) ? await readTable({ env, connection, topic, consumer }, signal) : new Map();
 }
 
+/** `unread` has the inputs whose copies the application has not read yet. */
 function describeCopies(
   { admin }: ClusterAccess,
   names: readonly string[],
   listed: TopicListings,
+  unread: ReadonlySet<string>,
 ): Promise<CopiedTopic[]> {
   return Promise.all(
     names.map(async (name) => {
       const latest = await admin.listOffsets({ topic: name, at: "latest" });
-      const ends = new Map(latest.map(({ partition, offset }) => [partition, offset]));
-      return { name, topicId: listed.get(name)!.topicId, origins: await readOrigins(admin, name), ends };
+      const { origins, state, copiedEnds } = await readLineage(admin, name);
+      // Since a failover, producers may have filled the offsets of the records that it lost.
+      const limits = state === "FAILED_OVER" && unread.has(name) ? copiedEnds : [];
+      const ends = new Map(latest.map(({ partition, offset }) => [partition, limits[partition] ?? offset]));
+      return { name, topicId: listed.get(name)!.topicId, origins, ends };
     }),
   );
 }

@@ -8,9 +8,9 @@ import { decodeChangelogEnd, fieldsOf } from "../runtime/commit/commit-metadata.
 export interface CopiedTopic {
   readonly name: string;
   readonly topicId: string;
-  /** See `readOrigins`. */
+  /** See `Lineage`. */
   readonly origins: readonly string[];
-  /** By partition. */
+  /** By partition: where the copied records end. */
   readonly ends: ReadonlyMap<number, number>;
 }
 

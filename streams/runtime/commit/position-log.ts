@@ -11,6 +11,7 @@ import {
   topicPartitionKey,
 } from "../../../client/core.ts";
 import { type AdminClient, type GroupOffset, readTable } from "../../../client/shells.ts";
+import { isCopy } from "../../../proto/mirror.ts";
 import type { ResetStart } from "../../plan/manifest.ts";
 import { changelogName, type Plan, type PlannedSubTopology } from "../../plan/plan.ts";
 import {
@@ -25,7 +26,8 @@ import {
   timesKey,
 } from "../../plan/positions.ts";
 import type { SourceSpec } from "../../topology/operator.ts";
-import { decideStart, type InputFacts, type InputStart } from "../restore/input-start.ts";
+import { decideStart, type InputFacts, type InputStart, startInRestored } from "../restore/input-start.ts";
+import { lineageFrom, movedError } from "../topics/moved-topics.ts";
 import { type ClusterAccess, isRefusal, openReader, type TopicListings } from "../topics/topic-owners.ts";
 import {
   decodeChangelogEnd,
@@ -312,6 +314,7 @@ export class PositionLog {
   ): Promise<InputStart | null> {
     const { plan, isOutdated } = this.#settings;
     if (plan.internalTopics.length === 0) return null;
+    await this.#checkNotMoved(reads);
     const { topic, partition } = place;
     const { source, stores } = this.inputs.get(topic)!;
     const isOwn = committed !== null && isOwnOffset(committed);
@@ -336,7 +339,23 @@ export class PositionLog {
       isInternal: source.isInternal,
       stores,
     };
-    return decideStart({ ...input, ...bounds, committed, position, isRecreated, isOutdated });
+    const facts = { ...input, ...bounds, committed, position, isRecreated, isOutdated };
+    const lineage = isRecreated && (await lineageFrom(this.#access.admin, topic, position!.topicId ?? ""));
+    if (!lineage) return decideStart(facts);
+    return startInRestored(facts, isCopy(lineage) ? null : (lineage.copiedEnds[partition] ?? bounds.logEnd));
+  }
+
+  /** An instance that follows a failover gets its tasks before it has looked at its topics again. */
+  async #checkNotMoved(reads: PositionReads): Promise<void> {
+    const { plan, topics } = this.#settings;
+    const known = topics.get(plan.internalTopics[0]!.name);
+    if (known === undefined) return;
+    const topicId = await reads.topicIdOf(known.name).catch((error: unknown) => {
+      if (isUnusable(error)) return known.topicId;
+      throw error;
+    });
+    if (topicId !== known.topicId && (await lineageFrom(this.#access.admin, known.name, known.topicId)))
+      throw movedError(plan.applicationId);
   }
 
   async #boundsOf(place: TopicPartition): Promise<Pick<InputFacts, "logStart" | "logEnd">> {

@@ -45,6 +45,30 @@ export function decideStart(facts: InputFacts): InputStart | null {
   return { ...start, offset: logStart, warnings };
 }
 
+/**
+ * For a topic that was restored from a backup of the one that the position is of. `copiedEnd` is where the
+ * backup ended; null while it is being copied.
+ */
+export function startInRestored(facts: InputFacts, copiedEnd: number | null): InputStart | null {
+  const { topic, partition, committed, logEnd } = facts;
+  const { offset } = facts.position!;
+  if (copiedEnd === null && offset > logEnd)
+    throw new StreamsError("WRONG_TOPIC", `${topic} is being restored; start again once it is promoted`);
+  const end = Math.min(offset, copiedEnd ?? offset);
+  // The mirror has lowered such an offset, which would look as if someone had moved it.
+  const isLowered = (committedOffsetOf(committed?.metadata ?? "") ?? -1) > end && committed!.offset <= end;
+  const position = { ...facts.position!, offset: end };
+  const start = decideStart({
+    ...facts,
+    position,
+    isRecreated: false,
+    committed: isLowered ? null : committed,
+  });
+  if (start === null || end === offset) return start;
+  const text = `${topic}-${partition} was restored without the offsets ${end} to ${offset - 1}`;
+  return { ...start, warnings: [...start.warnings, `${text}, whose records the state still reflects`] };
+}
+
 function compare(facts: InputFacts): InputStart | null {
   const { committed, position, isRecreated, logStart } = facts;
   const name = `${facts.topic}-${facts.partition}`;

@@ -6,6 +6,7 @@ import { asError, hasBrokerCode, hasClientCode, isRetriable } from "../../../cli
 import { StreamsError } from "../../errors.ts";
 import { inputTopicsOf, matchPatterns, outsideTopics, type Plan, planFor } from "../../plan/plan.ts";
 import type { PreparedTopics, TopicDeps } from "./cluster-topics.ts";
+import { lineageFrom, movedError } from "./moved-topics.ts";
 import { lostTopicError, partitionCountsOf, partitionsError } from "./topic-checks.ts";
 import { checkVisible, isDeleted, listTopics } from "./topic-owners.ts";
 
@@ -128,6 +129,7 @@ class TopicWatcher {
     this.#absent.delete(name);
     const internal = this.#plan.internalTopics.find((topic) => topic.name === name);
     if (internal !== undefined) {
+      if (now !== undefined && (await lineageFrom(admin, name, known.topicId))) throw movedError(app.id);
       await checkVisible(admin, [name]).catch((cause: unknown) => {
         throw hasBrokerCode(cause, "TOPIC_AUTHORIZATION_FAILED")
           ? new HiddenTopicError(name, { cause })

@@ -93,7 +93,7 @@ async function promote(topics: string[], flags: PromoteFlags): Promise<void> {
     if (!executes) {
       const problem = await promotion.consumerProblem();
       const repeats = await promotion.repeats();
-      for (const text of repeats) onMessage(`warning: ${text}`);
+      for (const text of [...repeats, ...(await promotion.aclNotes())]) onMessage(`warning: ${text}`);
       finish(`would promote ${someOf(names, 20)}, and make them read-only at the source if that is Ottla`, {
         problem,
         repeats,

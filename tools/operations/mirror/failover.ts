@@ -3,8 +3,18 @@
 import { messageOf } from "../../../base/message-of.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { isCopy, isReadOnly } from "../../../proto/mirror.ts";
-import { alterMirrors, changeOf, describeMirrors, logsInState, type Mirrors } from "./mirror-calls.ts";
+import { offsetsOf, partitionsOf } from "./ends.ts";
+import {
+  alterMirrors,
+  changeOf,
+  describeMirrors,
+  endsNotes,
+  logsInState,
+  type Mirrors,
+} from "./mirror-calls.ts";
 import { named } from "./selection.ts";
+
+const notingMs = 2_000;
 
 /** Without patterns, all copies. A topic that has moved away is included only if a pattern names it. */
 export async function planFailover(calls: AdminCalls, patterns: readonly string[]): Promise<Mirrors> {
@@ -22,6 +32,11 @@ export async function failOver(calls: AdminCalls, { topics, nowMs }: Mirrors): P
   const changes = topics.map((one) =>
     changeOf(one, { state: one.mirror.origins.length > 0 ? "FAILED_OVER" : "", sinceMs: nowMs, problem: "" }),
   );
+  // An offline partition must not hold up the failover.
+  const noting = offsetsOf(calls, partitionsOf(copies), "end").then((ends) =>
+    alterMirrors(calls, [], endsNotes(copies, ends, nowMs)),
+  );
+  await Promise.race([noting, calls.cluster.sleeper.sleep(notingMs)]).catch(() => {});
   await alterMirrors(calls, changes);
   await logsInState(calls, copies, "FAILED_OVER").catch((error) => {
     throw new Error(`the failover is done, but not all partitions are available: ${messageOf(error)}`);

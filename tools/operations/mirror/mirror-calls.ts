@@ -8,7 +8,7 @@ import type { TopicPartition } from "../../../client/topic-partition.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import { apis, type RequestOf } from "../../../proto/kafka/apis.ts";
 import type { Input } from "../../../proto/kafka/schema.ts";
-import { type MirrorState, processNotePrefix, type TopicMirror } from "../../../proto/mirror.ts";
+import { endsNoteKey, type MirrorState, processNotePrefix, type TopicMirror } from "../../../proto/mirror.ts";
 import { findLeaders, type ListedTopic, partitionsOf } from "./ends.ts";
 import type { LogState, MirroredTopic } from "./partition-copy.ts";
 
@@ -51,6 +51,21 @@ export function changeOf(
   fields: MirrorChange["mirror"],
 ): MirrorChange {
   return { name, topicId, expectedState: mirror?.state ?? "", mirror: { ...mirror, ...fields } };
+}
+
+/** `ends` is in the order of `partitionsOf`. A topic with thousands of partitions may get no note. */
+export function endsNotes(
+  topics: readonly ListedTopic[],
+  ends: readonly number[],
+  sinceMs: number,
+): MirrorNote[] {
+  let at = 0;
+  return topics
+    .map(({ topicId, partitions }) => ({
+      key: endsNoteKey(topicId),
+      value: `${sinceMs} ${ends.slice(at, (at += partitions))}`,
+    }))
+    .filter((note) => JSON.stringify(note).length <= limits.mirrorEntryLengthMax);
 }
 
 /** Returns the errors of single topics, by name. */

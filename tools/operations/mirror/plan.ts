@@ -7,14 +7,14 @@ import { describeUsers } from "../../../client/admin/user-calls.ts";
 import { topicPartitionKey } from "../../../client/topic-partition.ts";
 import { planAcls } from "./acl-sync.ts";
 import { brokerDifferences } from "./broker-differences.ts";
-import { type ListedTopic, type MirrorEnds, offsetSums, someOf } from "./ends.ts";
+import { type MirrorEnds, offsetSums, someOf } from "./ends.ts";
 import { groupsOfTopics, streamsProtocolTexts } from "./group-sync.ts";
 import { LiveRegistry } from "./live-registry.ts";
 import { groupFilter, type Selection, topicFilter } from "./selection.ts";
 import { surveyTopics, type TopicAction, topicsLeft } from "./survey.ts";
 import { copiedSettings } from "./topic-settings.ts";
 import { isFollowed, isStarting } from "./topic-sync.ts";
-import { readersByTopic } from "./topic-use.ts";
+import { awaitedRestores } from "./topic-use.ts";
 
 export interface PlannedTopic {
   readonly name: string;
@@ -79,11 +79,7 @@ export async function planMirror(ends: MirrorEnds, selection: Selection): Promis
     }),
     groups: groups.all,
     repeats: await groups.repeats(),
-    differences: [
-      ...streamsProtocolTexts(groups.streams),
-      ...((await optional(earlyReaders(target, listed, groups.all))) ?? []),
-      ...(await brokerDifferences(ends)),
-    ],
+    differences: [...streamsProtocolTexts(groups.streams), ...(await brokerDifferences(ends))],
     acls: acls.add.length,
     freeBytes: targetDirs?.reduce((sum, { usableBytes }) => sum + Math.max(0, usableBytes), 0) || null,
     leftBehind: [
@@ -99,27 +95,17 @@ export async function planMirror(ends: MirrorEnds, selection: Selection): Promis
       ...accounts,
       ...acls.notes,
       ...(principals.length > 0
-        ? [`the rights of ${someOf(principals)} on the cluster itself: grant them with \`ottla acl add\``]
+        ? [
+            `the rights of ${someOf(principals)} on the cluster itself. Those would reach everything here, ` +
+              "so grant only what is needed, with `ottla acl add`",
+          ]
         : []),
     ],
     conflicts: survey.topics
       .filter(({ reason }) => reason !== "")
-      .map(({ name, reason }) => `topic ${name}: ${reason}`),
+      .map(({ name, reason }) => `topic ${name}: ${reason}`)
+      .concat(...(await awaitedRestores(ends, survey, selection)).values()),
   };
-}
-
-/** The consumers of a deleted topic would read it from the start as soon as it is being restored. */
-async function earlyReaders(
-  target: AdminCalls,
-  topics: readonly ListedTopic[],
-  groups: readonly string[],
-): Promise<string[]> {
-  const readers = await readersByTopic(target);
-  return topics.flatMap(({ name }) =>
-    (readers.get(name) ?? [])
-      .filter((id) => groups.includes(id))
-      .map((id) => `group ${id} subscribes to ${name} here, and would not get its offsets. Stop it first`),
-  );
 }
 
 async function shareGroupsLeft(target: AdminCalls, ids: readonly string[]): Promise<string[]> {

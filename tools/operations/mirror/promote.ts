@@ -6,7 +6,7 @@ import { hasBrokerCode, hasClientCode } from "../../../client/errors.ts";
 import { topicPartitionKey } from "../../../client/topic-partition.ts";
 import { isCopy, isReadOnly } from "../../../proto/mirror.ts";
 import type { Acl } from "../../../proto/security/acl.ts";
-import { aclNoteKey, aclsText, coversTopic, syncAcls } from "./acl-sync.ts";
+import { aclNoteKey, aclsText, coversTopic, planAcls, syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
 import { Copier } from "./copier.ts";
 import { clusterTopics, type MirrorEnds, offsetsOf, partitionsOf, someOf } from "./ends.ts";
@@ -18,6 +18,7 @@ import {
   alterMirrors,
   changeOf,
   describeMirrors,
+  endsNotes,
   logsInState,
   type MirrorChange,
   tryAlterMirrors,
@@ -142,6 +143,15 @@ export class Promotion {
     return [...texts];
   }
 
+  /** How rights would differ here. `run` reports this by itself. */
+  async aclNotes(): Promise<string[]> {
+    const mirrored = { ...this.#survey, topics: this.#survey.topics.filter(({ target }) => target?.mirror) };
+    const notes: string[] = [];
+    for (const selection of bySelection(this.#survey, this.#topics).keys())
+      notes.push(...(await planAcls(this.#ends, mirrored, selection)).notes);
+    return notes;
+  }
+
   /** What share groups would run again. */
   async repeats(): Promise<string[]> {
     return (await Promise.all((await this.#sourceGroups()).map((one) => one.repeats()))).flat();
@@ -164,10 +174,15 @@ export class Promotion {
       .finally(() => copier.stop());
     const { nowMs } = await describeMirrors(target);
     const done = { state: "PROMOTED", sinceMs: nowMs, caughtUpMs: nowMs, lag: 0, problem: "" };
+    const copied = this.#topics.map(copiedPart);
+    const sums = new Map<string, number>();
+    for (const [at, { topic }] of partitionsOf(copied).entries())
+      sums.set(topic, (sums.get(topic) ?? 0) + ends[at]!);
     // If this fails, its outcome is unknown, so the source has to stay read-only.
     await alterMirrors(
       target,
-      this.#topics.map((one) => changeOf(one.target!, { ...done, sourceEnd: ends.get(one.name)! })),
+      this.#topics.map((one) => changeOf(one.target!, { ...done, sourceEnd: sums.get(one.name)! })),
+      endsNotes(copied, ends, nowMs),
     ).catch((error) => {
       throw new Error(`${messageOf(error)}; run this command again to finish the promotion`, {
         cause: error,
@@ -176,7 +191,7 @@ export class Promotion {
     for (const text of this.#groupNotes) this.#options.onMessage(`warning: ${text}`);
     const warn = (error: unknown): void =>
       this.#options.onMessage(`the topics are promoted, but: ${messageOf(error)}`);
-    await logsInState(target, this.#topics.map(copiedPart), "PROMOTED").catch(warn);
+    await logsInState(target, copied, "PROMOTED").catch(warn);
     if (this.#isSourceReadOnly) await this.#prepareWayBack(acls).catch(warn);
     return { groups, isSourceReadOnly: this.#isSourceReadOnly };
   }
@@ -220,8 +235,8 @@ export class Promotion {
     return acls.flat();
   }
 
-  /** Returns the sum of each topic's end offsets. */
-  async #finishCopy(copier: Copier): Promise<{ ends: Map<string, number>; groups: number }> {
+  /** Returns the end offsets in the order of `partitionsOf`. */
+  async #finishCopy(copier: Copier): Promise<{ ends: number[]; groups: number }> {
     const { env, source, target } = this.#ends;
     const copied = this.#topics.map(copiedPart);
     const partitions = partitionsOf(copied);
@@ -271,10 +286,7 @@ export class Promotion {
         return `${someOf(synced.changed)} still commit offsets at the source. Stop them`;
       return (await this.#sourceProblem()) ?? (await this.consumerProblem()) ?? (await writeProblem());
     }, quietMs);
-    const ends = new Map<string, number>();
-    for (const [at, { topic }] of partitions.entries())
-      ends.set(topic, (ends.get(topic) ?? 0) + last.ends[at]!);
-    return { ends, groups };
+    return { ends: last.ends, groups };
   }
 
   async #sourceProblem(): Promise<string | null> {

@@ -109,7 +109,10 @@ async function clientsOf(
   // One more marker is no sign of a producer: the transactions from before an outage time out.
   const written = first.length === 0 ? [] : await topicsBeingWritten(ends, writable);
   const uses: Uses = new Map(written.map((name) => [name, "producers are writing"]));
-  let readers = await readersByTopic(ends.target);
+  let readers = await readersByTopic(
+    ends.target,
+    survey.topics.map(({ name }) => name),
+  );
   let read: string[] = [];
   // Consumers lose nothing if their topic continues in place.
   for (const topic of survey.topics.filter(({ name }) => readers.has(name) && !uses.has(name)))
@@ -119,7 +122,7 @@ async function clientsOf(
     onMessage(`waiting up to a minute for the consumers of ${someOf(read)} to leave`);
     for (const endMs = clock.monotonicMs() + leavingMs; read.length > 0 && clock.monotonicMs() < endMs; ) {
       await sleep(clock, pollMs);
-      readers = await readersByTopic(ends.target);
+      readers = await readersByTopic(ends.target, read);
       read = read.filter((name) => readers.has(name));
     }
   }

@@ -11,6 +11,7 @@ import type { Selection } from "./selection.ts";
 import { newMirror, type Survey, type SurveyedTopic } from "./survey.ts";
 import { createCopies } from "./topic-creation.ts";
 import { copiedSettings, readSettings, settingChanges } from "./topic-settings.ts";
+import { awaitedRestores } from "./topic-use.ts";
 
 const topicsAtOnce = 16;
 
@@ -19,7 +20,9 @@ export function isStarting({ action }: SurveyedTopic): boolean {
 }
 
 export async function startTopics(ends: MirrorEnds, survey: Survey, selection: Selection): Promise<string[]> {
-  const withAction = (action: string) => survey.topics.filter((one) => one.action === action);
+  const awaited = await awaitedRestores(ends, survey, selection);
+  const withAction = (action: string) =>
+    survey.topics.filter((one) => one.action === action && !awaited.has(one.name));
   const uncreated = await createCopies(ends, withAction("create"), survey, selection);
   const errors = await tryAlterMirrors(
     ends.target,
@@ -30,7 +33,7 @@ export async function startTopics(ends: MirrorEnds, survey: Survey, selection: S
     }),
   );
   const problems = await forEachTopic(withAction("adopt"), (one) => adopt(ends, one, survey));
-  return [...[...uncreated.values(), ...errors.values()].map(messageOf), ...problems];
+  return [...[...uncreated.values(), ...errors.values()].map(messageOf), ...problems, ...awaited.values()];
 }
 
 /** A producer may write after the topic was seen empty, so it is made read-only and checked again. */

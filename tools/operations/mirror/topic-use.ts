@@ -1,33 +1,77 @@
-// shell: finds out whether topics are in use at the target, before `recover` makes them read-only or empties
-// them. The metadata cannot tell: a live cluster whose backup has failed over looks like a former primary.
+// shell: finds out whether topics are in use at the target, before they are restored, made read-only or
+// emptied. The metadata cannot tell: a live cluster whose backup has failed over looks like a former primary.
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { listGroups, tryDescribeGroups } from "../../../client/admin/group-calls.ts";
 import type { TopicPartition } from "../../../client/topic-partition.ts";
 import { batch } from "../../../proto/batch/header.ts";
-import { type ListedTopic, type MirrorEnds, offsetSums, offsetsOf, partitionsOf } from "./ends.ts";
+import { type ListedTopic, type MirrorEnds, offsetSums, offsetsOf, partitionsOf, someOf } from "./ends.ts";
+import { groupsOfTopics } from "./group-sync.ts";
 import { LogCursor } from "./log-cursor.ts";
-import type { SurveyedTopic } from "./survey.ts";
+import { groupFilter, type Selection } from "./selection.ts";
+import type { Survey, SurveyedTopic } from "./survey.ts";
+import { originsIn } from "./topic-settings.ts";
 
 const quietMs = 2_000;
 const partitionsAtOnce = 8;
 const markersMax = 100;
 
-/** The groups that have members, by the topics that these subscribe to. */
-export async function readersByTopic(calls: AdminCalls): Promise<Map<string, string[]>> {
+/** By topic: the groups whose members subscribe to it. Topics without any are left out. */
+export async function readersByTopic(
+  calls: AdminCalls,
+  names: readonly string[],
+): Promise<Map<string, string[]>> {
   const running = (await listGroups(calls, {})).filter(({ state }) => state !== "Empty" && state !== "Dead");
   const readers = new Map<string, string[]>();
   const ids = running.map(({ groupId }) => groupId);
   for (const [id, group] of await tryDescribeGroups(calls, ids)) {
     if (group instanceof Error) continue;
-    const topics = group.members.flatMap(({ subscribedTopics, assignment }) => [
-      ...subscribedTopics,
-      ...(assignment ?? []).map(({ topic }) => topic),
-    ]);
-    for (const topic of new Set(topics)) readers.set(topic, [...(readers.get(topic) ?? []), id]);
+    const topics = new Set(
+      group.members.flatMap(({ subscribedTopics, assignment }) => [
+        ...subscribedTopics,
+        ...(assignment ?? []).map(({ topic }) => topic),
+      ]),
+    );
+    // A classic group does not reveal its topics during a rebalance.
+    const isUnknown = group.protocolType === "consumer" && group.state.endsWith("Rebalance");
+    for (const name of names.filter((one) => isUnknown || topics.has(one)))
+      readers.set(name, [...(readers.get(name) ?? []), id]);
   }
   return readers;
+}
+
+/**
+ * By topic: why it cannot be restored yet. The consumers of a deleted topic would read it from the beginning
+ * as soon as it exists again, long before their offsets arrive.
+ */
+export async function awaitedRestores(
+  ends: MirrorEnds,
+  survey: Survey,
+  selection: Selection,
+): Promise<Map<string, string>> {
+  const isFromHere = (origin: string): boolean => origin.startsWith(`${survey.target.clusterId}:`);
+  const names = survey.topics
+    .filter(
+      ({ action, settings }) => ["create", "adopt"].includes(action) && originsIn(settings!).some(isFromHere),
+    )
+    .map(({ name }) => name);
+  const texts = new Map<string, string>();
+  const isSelected = groupFilter(selection);
+  for (const [name, ids] of names.length === 0 ? [] : await readersByTopic(ends.target, names)) {
+    const { all } = await groupsOfTopics(
+      ends.source,
+      new Set([name]),
+      (id) => ids.includes(id) && isSelected(id),
+    );
+    if (all.length > 0)
+      texts.set(
+        name,
+        `topic ${name} is not restored while these groups subscribe to it here: ${someOf(all, 20)}. Stop ` +
+          "them until it is promoted. A group in --exclude-groups reads it from the beginning instead",
+      );
+  }
+  return texts;
 }
 
 /** Watches the topics for a moment, and returns the names of those that grow. */
