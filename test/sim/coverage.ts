@@ -1,6 +1,7 @@
 // test: what a large number of seeds must cover: every fault and invariant that they can reach, and enough
 // of the events that make runs hard.
 import { invariants } from "./invariants.ts";
+import { allPairs } from "./lifetime/plan.ts";
 import { type Aim, aimedFaults, aimOf, allFaultKinds, operatorKinds } from "./subjects.ts";
 
 /** With fewer general seeds, or fewer of one subject, nothing is required of them. */
@@ -57,6 +58,7 @@ const ownedBy: Readonly<Record<string, Aim>> = {
   "recovery:": "recovery",
   "queues:": "queues",
   "mirror:": "mirror",
+  "lifetime:": "lifetime",
   "logs salvaged": "operator",
   ...Object.fromEntries(operatorKinds.map((kind) => [kind, "operator"])),
 };
@@ -91,6 +93,8 @@ export function notCovered({ seeds, counts, checks }: Covered): string[] {
   }
   for (const name of invariants.filter(isRequired))
     if (!checks.get(name)) missing.push(`never checked: ${name}`);
+  if (aims.filter((aim) => aim === "lifetime").length >= allPairs.length)
+    for (const pair of allPairs) if (!counts.has(pair)) missing.push(`never happened: ${pair}`);
   return missing;
 }
 

@@ -34,6 +34,7 @@ const aimedTopics: Readonly<Record<Aim, string | null>> = {
   operator: null,
   recovery: null,
   mirror: null,
+  lifetime: null,
   queues: jobsTopic,
   outages: null,
 };

@@ -136,6 +136,21 @@ export const invariants = [
   "mirror: group offsets are exact after a promotion",
   "mirror: no transaction stays open after a failover",
 
+  // A shop, through the procedures of the manual.
+  "lifetime: a group repeats only what it had not committed, or what a command announced",
+  "lifetime: a schema id keeps its meaning",
+  "lifetime: no record is repeated, invented or visible after an abort",
+  "lifetime: a group skips no record",
+  "lifetime: a record stays at its offset, unless a command announced its loss",
+  "lifetime: users have the rights that they were given",
+  "lifetime: Streams counts each record once",
+  "lifetime: a topic keeps its settings",
+  "lifetime: an application works with its role, or gets a clear error",
+  "lifetime: recover saves what a failover has left behind",
+  "lifetime: a round trip leaves a topic configured as it was",
+  "lifetime: recover leaves alone exactly the topics in use",
+  "lifetime: a remedy can be followed",
+
   // Share groups.
   "queues: no record is held twice under one leader",
   "queues: a confirmed accept is never delivered again",

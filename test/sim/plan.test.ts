@@ -23,7 +23,7 @@ describe("a seed that names a subject", () => {
 
   it("draws some of the faults of that subject", () => {
     // Scripted runs draw their faults as they go.
-    for (const aim of aims.filter((one) => !["operator", "recovery", "mirror"].includes(one))) {
+    for (const aim of aims.filter((one) => !["operator", "recovery", "mirror", "lifetime"].includes(one))) {
       const kinds = plansOf(aim).map(({ faults }) => faults.map(({ kind }) => kind));
       expect(new Set(kinds.flat())).toEqual(new Set(Object.keys(aimedFaults[aim])));
       expect(new Set(kinds.map(({ length }) => length)).size).toBeGreaterThan(1);

@@ -20,6 +20,7 @@ import { CheckCounts, Violation } from "./invariants.ts";
 import { LastingFault } from "./lasting-fault.ts";
 import { leaderMoves, startMoves } from "./leader-moves.ts";
 import { Ledger, type ReadRecord } from "./ledger.ts";
+import { LifetimeRun } from "./lifetime/run.ts";
 import { MirrorRun } from "./mirror/run.ts";
 import { RecoveryRun } from "./operator/recovery-run.ts";
 import { OperatorRun } from "./operator/run.ts";
@@ -53,9 +54,8 @@ export interface RunOptions {
 }
 
 export async function runSeed({ seed, onTrace, onSecond }: RunOptions): Promise<Outcome> {
-  const aim = aimOf(seed);
-  const Kind =
-    aim === "operator" ? OperatorRun : aim === "recovery" ? RecoveryRun : aim === "mirror" ? MirrorRun : Run;
+  const scripted = { operator: OperatorRun, recovery: RecoveryRun, mirror: MirrorRun, lifetime: LifetimeRun };
+  const Kind = Object.entries(scripted).find(([aim]) => aim === aimOf(seed))?.[1] ?? Run;
   const run = new Kind(planOf(seed), onTrace);
   if (onSecond !== undefined) everySecond(run.cluster.world.scheduler, onSecond);
   const stopWatching = watchRejections((reason) => run.rejected(reason));

@@ -7,6 +7,8 @@ import { RevokedError } from "../../base/virtual/life.ts";
 import type { VirtualNode } from "../../base/virtual/node.ts";
 import type { VirtualWorld } from "../../base/virtual/world.ts";
 import { writeIdentity } from "../../cluster/log/directories/directory-identity.ts";
+import { registryListener } from "../../cluster/metadata/schema-registry.ts";
+import type { GatedBroker } from "../../proto/broker-api.ts";
 import type { Peers } from "../../proto/peer/peer-api.ts";
 import type { NodeConfig } from "../../services/config/node-config.ts";
 import { KafkaListeners } from "../../services/kafka/listeners.ts";
@@ -35,6 +37,8 @@ export interface SimNodeOptions {
   /** The share of its processes that speak Raft as the first three releases did. Default: 0. */
   olderRaftShare?: number;
   tap: PeerTap;
+  /** Changes how a process presents itself to clients. */
+  present?(broker: GatedBroker): GatedBroker;
   /** A start or a stop of the node failed. */
   onNodeFailure: (failure: { node: SimNode; kind: "startFailed" | "stopFailed"; error: unknown }) => void;
 }
@@ -137,13 +141,17 @@ export class SimNode {
     if (node.broker !== null) {
       const security = await node.listenerSecurity();
       for (const one of listeners) {
-        const broker = one.name === olderListener ? asOlderBroker(node.broker) : node.broker;
+        const present = one.name === olderListener ? asOlderBroker : this.#options.present;
+        const broker = present?.(node.broker) ?? node.broker;
         this.#listeners.push(
           await KafkaListeners.open({ ...config, env, broker, security, listeners: [one] }),
         );
       }
     }
-    await node.begin({ listeners, peer: { host: name, port } });
+    const schemas = config.schemasListener
+      ? [registryListener(false, name, config.schemasListener.port)]
+      : undefined;
+    await node.begin({ listeners, schemas, peer: { host: name, port } });
   }
 
   /** Does what SIGTERM does. Afterwards the process is down. */

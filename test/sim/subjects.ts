@@ -129,6 +129,7 @@ export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>
   operator: {},
   recovery: {},
   mirror: {},
+  lifetime: {},
 };
 
 export const aims = [
@@ -150,6 +151,7 @@ export const aims = [
   "recovery",
   "mirror",
   "queues",
+  "lifetime",
 ] as const;
 
 export type Aim = (typeof aims)[number];

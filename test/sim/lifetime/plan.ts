@@ -1,0 +1,71 @@
+// test: which procedures a `lifetime-` seed goes through. The number at the end of the seed picks one ordered
+// pair that must occur, so that 64 consecutive seeds have all pairs. The rest is random.
+import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
+
+export const procedureNames = [
+  "grow",
+  "drain",
+  "upgrade",
+  "move in",
+  "fail over",
+  "go back",
+  "recover the quorum",
+  "restore a topic",
+] as const;
+export type ProcedureName = (typeof procedureNames)[number];
+
+export function pairName(first: ProcedureName, second: ProcedureName): string {
+  return `lifetime: ${first}, then ${second}`;
+}
+
+export const allPairs: readonly string[] = procedureNames.flatMap((first) =>
+  procedureNames.map((second) => pairName(first, second)),
+);
+
+export interface Step {
+  readonly name: ProcedureName;
+  /** The size of the cluster that this step sets up, if it needs one. */
+  readonly nodes: number;
+}
+
+export interface LifePlan {
+  readonly nodes: number;
+  readonly steps: readonly Step[];
+}
+
+const stepCount = 4;
+/** Three nodes take five times as long to simulate as one. */
+const sizes = [1, 1, 1, 1, 1, 1, 3, 3, 3, 4];
+
+export function lifePlanOf(seed: string): LifePlan {
+  const random = new SeededRandom(seed).fork("life");
+  const wanted = allPairs[Number(/\d{1,9}$/.exec(seed) ?? 0) % allPairs.length];
+  for (;;) {
+    const steps = Array.from({ length: stepCount }, () => ({
+      name: random.pick(procedureNames),
+      nodes: random.pick(sizes),
+    }));
+    const plan = { nodes: random.pick(sizes), steps };
+    if (isPossible(plan) && pairsOf(plan).includes(wanted!)) return plan;
+  }
+}
+
+export function pairsOf({ steps }: LifePlan): string[] {
+  return steps.slice(1).map(({ name }, at) => pairName(steps[at]!.name, name));
+}
+
+function isPossible({ nodes: first, steps }: LifePlan): boolean {
+  let live = first;
+  let other = 0;
+  let hasMoved = false;
+  for (const { name, nodes } of steps) {
+    if (name === "recover the quorum" && live < 3) return false;
+    if (name === "go back" && !hasMoved) return false;
+    if (name === "drain" && live-- < 4) return false;
+    if (name === "grow") live = Math.max(3, live + 1);
+    if (name === "restore a topic") other ||= nodes;
+    if (name === "move in") [live, other, hasMoved] = [nodes, live, true];
+    if (name === "fail over" || name === "go back") [live, other, hasMoved] = [other || nodes, live, true];
+  }
+  return true;
+}
