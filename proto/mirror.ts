@@ -72,7 +72,10 @@ export function hasMovedHere(mirror: HasState): boolean {
 
 export const deletedNotePrefix = "deleted ";
 
-/** The note that keeps a mirror from bringing back a topic that was deleted after it had moved here. */
+/**
+ * The note that keeps a mirror from bringing back a topic that was deleted after it had moved here. It holds
+ * the number of the topic's origins, or nothing if release 0.5 wrote it.
+ */
 export function deletedNoteKey(name: string, sourceClusterId: string, sourceTopicId: Uuid): string {
   return `${deletedNotePrefix}${sourceClusterId} ${sourceTopicId} ${name}`;
 }

@@ -450,7 +450,7 @@ export function decideDeleteTopics(
       records.push({
         type: "MirrorNote",
         key: deletedNoteKey(name, mirror.sourceClusterId, mirror.sourceTopicId),
-        value: "",
+        value: `${mirror.origins.length}`,
       });
     if (image.mirrorNotes.has(endsNoteKey(topicId)))
       records.push({ type: "MirrorNote", key: endsNoteKey(topicId), value: null });

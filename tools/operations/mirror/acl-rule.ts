@@ -146,7 +146,7 @@ class Comparison {
       confirm: [...add, ...copies.filter((acl) => this.#stateOf(acl) !== noteStates.copied)],
       forget: notes.map(({ acl }) => acl).filter((acl) => !isAfter(acl) && isObsolete(acl)),
       differences: {
-        missingDenial: this.#denialsFor(copies).filter((acl) => !isCovered(acl)),
+        missingDenial: this.#denialsFor(copies).filter((acl) => !isCovered(acl) && !isRevokedHere(acl)),
         // On the way back, the ACLs with notes are the target's originals.
         tooWide: (this.#facts.reverse === "never" ? copies : []).filter(
           (acl) => scope.reachesOwn(acl) || (scope.concerns(acl) && !scope.selects(acl)),
@@ -156,7 +156,9 @@ class Comparison {
         narrowed: lacking.filter((acl) => !isWithheld(acl)),
         withheld: lacking.filter(isWithheld),
         tooMany,
-        revokedHere: [...selected, ...parts].filter((acl) => !isCovered(acl) && isRevokedHere(acl)),
+        revokedHere: [...selected, ...parts, ...this.#denialsFor(copies)].filter(
+          (acl) => !isCovered(acl) && isRevokedHere(acl),
+        ),
         unselected: this.#withoutTopic(wanted).filter((acl) => !isCovered(acl)),
       },
     };

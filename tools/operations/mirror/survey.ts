@@ -94,11 +94,10 @@ export async function surveyTopics(
       settings: settings instanceof Error ? undefined : settings,
       target: mirrored.get(name) ?? target.topics.get(name),
     };
-    if (
-      topic.source &&
-      !mirrored.has(name) &&
-      deleted.has(deletedNoteKey(name, source.clusterId, topic.source.topicId))
-    )
+    const note = topic.source && deleted.get(deletedNoteKey(name, source.clusterId, topic.source.topicId));
+    // The source may since have become a standby of the deleted topic, from which it can be restored.
+    const isBackup = note && topic.settings && originsIn(topic.settings).length > Number(note);
+    if (note !== undefined && !isBackup && !mirrored.has(name))
       return { ...topic, action: "deleted", reason: "" };
     const unread = settings instanceof Error ? settings.message : "";
     const [action, reason = ""] = decide(topic, { source, target }, unread);
