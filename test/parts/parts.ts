@@ -555,6 +555,14 @@ export const parts: readonly Part[] = [
     covers: ["test/sim/", "base/", "proto/", "streams/", "connect/", "cluster/", "client/", "services/"],
   },
   {
+    name: "lifetime",
+    about: "a simulated shop through moves, failovers, recoveries and restores, in any order",
+    files: ["test/sim/lifetime/lifetime.test.ts"],
+    needs: [],
+    covers: ["test/sim/lifetime/", "tools/operations/mirror/", "services/recovery/"],
+    subject: /mirror|producer-ids|moved-|adopt/,
+  },
+  {
     name: "planted-bugs",
     about: "three planted bugs, which the simulation must find; each commit has other ones",
     command: ["npm", "run", "--silent", "mutants", "--", "--sample", "3"],

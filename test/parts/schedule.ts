@@ -75,6 +75,10 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
     name: "operations",
     parts: ["growing", "kubernetes", "monitoring", "release-script"],
   },
+  {
+    name: "lifetime",
+    parts: ["lifetime"],
+  },
 ];
 
 /** A change counts half as much after this many commits. */

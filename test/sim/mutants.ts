@@ -21,6 +21,7 @@ const copied = [
   "tools/operations",
   "streams",
   "connect",
+  "registry",
   "test/sim",
   "test/support",
   "package.json",

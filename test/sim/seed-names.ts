@@ -23,6 +23,7 @@ export function mixedSeeds(general: number, perAim: number): string[] {
     "recovery",
     "mirror",
     "queues",
+    "lifetime",
   ];
   return [...fixedSeeds(general), ...aims.flatMap((aim) => fixedSeeds(perAim, aim))];
 }

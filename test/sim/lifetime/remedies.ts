@@ -3,6 +3,7 @@
 import { messageOf } from "../../../base/message-of.ts";
 import type { AdminClient } from "../../../client/admin/admin.ts";
 import { knownVersions } from "../../../cluster/metadata/metadata-version.ts";
+import { aclLine } from "../../../proto/security/acl-text.ts";
 import { adoptTopics, planAdoption } from "../../../streams/inspect/adopt.ts";
 import { planApplicationReset, resetApplication } from "../../../streams/inspect/reset.ts";
 import type { ClusterAccess } from "../../../streams/runtime/topics/topic-owners.ts";
@@ -31,6 +32,16 @@ type Remedy = readonly [
 ];
 
 const remedies: readonly Remedy[] = [
+  [
+    "acl remove",
+    /`ottla acl remove`, the denials last: (.*)/,
+    ({ site }, lines) =>
+      site.admin(async (admin) =>
+        admin.deleteAcls(
+          (await admin.describeAcls()).filter((acl) => lines.split("; ").includes(aclLine(acl))),
+        ),
+      ),
+  ],
   [
     "topic delete",
     /^topic (\S+): this cluster has another topic .* delete it/,
