@@ -4,6 +4,7 @@ import type { TopicImage } from "../../cluster/metadata/image.ts";
 import { ErrorCode, errorName } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { decodeMessage, encodeMessage } from "../../proto/kafka/codec.ts";
+import { producerIdAt } from "../../proto/producer-ids.ts";
 import { fixture, requestOf, zero } from "../../test/broker/broker-fixture.ts";
 import { topicId } from "../../test/support/replication/virtual-cluster.ts";
 
@@ -215,7 +216,9 @@ describe("producer ids", () => {
     const ids = await Promise.all(
       Array.from({ length: 7 }, () => made.leader.initProducerId(request, made.context())),
     );
-    expect(ids.map(({ producerId }) => producerId)).toEqual([1000, 1001, 1002, 2000, 2001, 2002, 3000]);
+    expect(ids.map(({ producerId }) => producerId)).toEqual(
+      [1000, 1001, 1002, 2000, 2001, 2002, 3000].map((at) => producerIdAt("cluster", at)),
+    );
     expect(ids.every(({ producerEpoch }) => producerEpoch === 0)).toBe(true);
   });
 

@@ -2,6 +2,7 @@
 import { expect, it } from "vitest";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import { buildBatch } from "../../proto/batch/build.ts";
+import { apis } from "../../proto/kafka/apis.ts";
 import { copyOf, put } from "../sim/operator/disks.ts";
 import { dataPath } from "../sim/sim-node.ts";
 import type { VirtualBrokers } from "../support/virtual-brokers.ts";
@@ -65,4 +66,19 @@ it("gives out no id or epoch twice after its directories are restored", async ()
   await expect(cluster.run(zombie.commit())).rejects.toThrow();
   await cluster.run(successor.abort());
   expect((await read(cluster)).map((one) => one.split(":")[1])).toEqual(["cashier", "a", "b", "c"]);
+});
+
+it("lets a running transactional producer keep its id after a restart", async () => {
+  const { source: cluster, ends } = await TwoClusters.start();
+  await create(cluster);
+  await cluster.run((await writeInTransaction(cluster, "cashier")).commit());
+  await restart(cluster);
+  const { producerId, producerEpoch } = (
+    await cluster.run(cluster.admin.describeTransactions(["cashier"]))
+  )[0]!;
+  const body = { transactionalId: "cashier", transactionTimeoutMs: 1_000, producerId, producerEpoch };
+  expect(await cluster.run(ends.source.cluster.toAny(apis.InitProducerId, body))).toMatchObject({
+    producerId,
+    producerEpoch: producerEpoch + 1,
+  });
 });

@@ -81,7 +81,9 @@ export function decideInit(
     version: current?.version ?? 0,
   } as const;
   // A recovery or a restore can make the coordinator forget epochs that running producers still have.
-  if (current !== null && current.producerEpoch < epochMax && isRecentId(current.producerId)) {
+  // Only a new instance changes its id for that, because a running one would take it for an expiry.
+  const keepsId = current !== null && (present !== null || isRecentId(current.producerId));
+  if (keepsId && current.producerEpoch < epochMax) {
     const { producerId, producerEpoch, previousProducerId } = current;
     const next = { ...empty, producerId, producerEpoch: producerEpoch + 1, previousProducerId };
     return { next, reply: done(next) };
