@@ -1,5 +1,7 @@
 // test: what the old cluster may still change once some topics have moved, and what a failover finds.
 import { expect, it } from "vitest";
+import { errorName } from "../../proto/errors.ts";
+import { apis } from "../../proto/kafka/apis.ts";
 import { acl, authorizer, commit, committed, create, read, TwoClusters, write } from "./two-clusters.ts";
 
 async function withTwoTopics(settings = {}) {
@@ -138,4 +140,14 @@ it("brings no revoked right back while mirrors run in both directions", async ()
   expect(await pair.run(source.admin.describeAcls())).toEqual([onGroup("kept")]);
   expect(await pair.run(target.admin.describeAcls())).not.toContainEqual(onGroup("new"));
   expect(pair.messages.join()).toContain("are gone at the source, but kept");
+});
+
+it("tells a member that follows a failover to rejoin", async () => {
+  const { pair, source } = await withTwoTopics();
+  await commit(source, 1);
+  await pair.mirrorOnce();
+  await pair.failOver();
+  const heartbeat = { groupId: "g", memberId: "of-the-source", memberEpoch: 3 };
+  const response = await pair.run(pair.ends.target.cluster.toAny(apis.ConsumerGroupHeartbeat, heartbeat));
+  expect(errorName(response.errorCode)).toBe("UNKNOWN_MEMBER_ID");
 });

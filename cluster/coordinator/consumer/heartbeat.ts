@@ -2,8 +2,10 @@
 // subscribes, reports the partitions that it owns, gets its assignment, and leaves.
 //
 // Source: KIP-848; org.apache.kafka.coordinator.group.GroupMetadataManager
+
 import { BrokerError } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
+import { hasCopiedOffsets } from "../offsets/copied-offsets.ts";
 import {
   type ConsumerGroupImage,
   type ConsumerMember,
@@ -91,6 +93,12 @@ function openGroup(
   context: ConsumerContext,
 ): { draft: ConsumerDraft; conversion: Conversion | null } {
   if (group?.consumer != null) return { draft: new ConsumerDraft(groupId, group.consumer), conversion: null };
+  // A member that has followed a failover rejoins after this error; the next one ends Java's consumer.
+  if (memberEpoch > joiningEpoch && group !== null && hasCopiedOffsets(group))
+    throw new BrokerError(
+      "UNKNOWN_MEMBER_ID",
+      `group '${groupId}' has moved here, so its members must rejoin`,
+    );
   if (memberEpoch !== joiningEpoch) throw noConsumerGroup(groupId);
   const classic = group?.classic ?? null;
   if (classic !== null && classic.members.length > 0) {

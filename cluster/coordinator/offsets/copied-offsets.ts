@@ -1,10 +1,16 @@
 // core: when an offset that a mirror has copied from another cluster may replace the stored one. Deciding
 // this at the coordinator keeps a late or restarted mirror from rewinding a group that has moved here.
 import { copiedOffsetEpoch, isCopy, type TopicMirror } from "../../../proto/mirror.ts";
-import type { StoredOffset } from "../state/group-image.ts";
+import type { GroupImage, StoredOffset } from "../state/group-image.ts";
 
 export function isCopiedEpoch(leaderEpoch: number): boolean {
   return leaderEpoch === copiedOffsetEpoch.running || leaderEpoch === copiedOffsetEpoch.final;
+}
+
+export function hasCopiedOffsets({ offsets }: GroupImage): boolean {
+  return offsets
+    .values()
+    .some((topic) => topic.values().some(({ leaderEpoch }) => isCopiedEpoch(leaderEpoch)));
 }
 
 /** A promotion that has not finished within this time no longer protects its offsets from the mirror. */
