@@ -8,7 +8,7 @@ import { alterMirrors } from "../../tools/operations/mirror/mirror-calls.ts";
 import { everything } from "../../tools/operations/mirror/selection.ts";
 import { surveyTopics } from "../../tools/operations/mirror/survey.ts";
 import type { VirtualBrokers } from "../support/virtual-brokers.ts";
-import { authorizer, commit, create, TwoClusters, write } from "./two-clusters.ts";
+import { authorizer, commit, create, restart, TwoClusters, write } from "./two-clusters.ts";
 
 async function grant(cluster: VirtualBrokers, ...lines: string[]): Promise<void> {
   await cluster.run(cluster.admin.createAcls(parseAclFile(lines.join("\n")).acls));
@@ -53,7 +53,7 @@ it("gives a standby all roles whole, and leaves them so on a round trip", async 
   expect([...pair.messages, ...back.messages].join()).not.toContain("ACL");
 });
 
-it.each(["nothing", "everything"])("spares other teams if release 0.5 has copied %s", async (copied) => {
+it.each(["nothing", "everything"])("spares other teams, or warns, if 0.5 has copied %s", async (copied) => {
   const pair = await secured();
   const { source, target } = pair;
   await create(target, {}, "own");
@@ -80,6 +80,12 @@ it.each(["nothing", "everything"])("spares other teams if release 0.5 has copied
   }
   await pair.mirror({ transactionalIds: ["shop-.*", "p.*"] });
   await pair.caughtUp();
+  if (copied === "everything") {
+    // A standby's applications may need them at the next failover.
+    expect(await linesOf(target)).toEqual(expect.arrayContaining(await linesOf(source)));
+    expect(pair.messages.join()).toMatch(/copied earlier reach beyond.*shop allow all group:\*/);
+    return;
+  }
   expect(await linesOf(target)).toEqual([
     "User:* deny delete group:g",
     "User:pay allow write transactional-id:pay-*",
@@ -134,4 +140,19 @@ it("reports the target's wide ACLs, and authorizer settings that differ", async 
   await grant(pair.target, "analyst allow read topic:*");
   await pair.mirrorOnce();
   expect(pair.messages.join()).toMatch(/source lacks.*User:analyst.*found is true at the source.*User:ops/);
+});
+
+it("keeps the ACLs of a source that returns with an empty disk", async () => {
+  const pair = await secured();
+  const { source, target } = pair;
+  await grant(source, "shop allow read topic:t");
+  await pair.mirrorOnce();
+  source.node(1).crash({ kind: "power" });
+  source.node(1).loseDisk();
+  await restart(source);
+  for (const name of ["t", "new"]) await create(source, {}, name);
+  await pair.mirror();
+  await source.world.runFor(15_000);
+  expect(await linesOf(target)).toEqual(["User:shop allow read topic:t"]);
+  expect(pair.messages.join()).toContain("the source has lost its topics");
 });

@@ -259,7 +259,7 @@ it(
 );
 
 it(
-  "repairs what release 0.5 has copied",
+  "repairs or reports what release 0.5 has copied",
   always(({ type, facts, steps }) => {
     const { there: here, crashAt } = steps[0]!;
     const notes = here.map((acl) => ({ acl, state: noteStates.unchecked }));
@@ -267,10 +267,11 @@ it(
     expect(gained(type, interrupted.here, here, facts.there)).toEqual([]);
     const after = synced(interrupted).here;
     expect(gained(type, after, facts.there)).toEqual([]);
-    const opened = gained(type, after).filter(({ resourceName }) =>
+    const reported = decideAcls(synced(interrupted)).differences.tooWide.filter(isAllow);
+    const opened = gained(type, after, reported).filter(({ resourceName }) =>
       facts.ownNames[type].includes(resourceName),
     );
-    expect(type === "TOPIC" ? [] : opened).toEqual([]);
+    expect(opened).toEqual([]);
   }),
 );
 

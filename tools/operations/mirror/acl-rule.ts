@@ -181,10 +181,9 @@ class Comparison {
       !this.#isAtSource(acl) &&
       !this.#mayBeInUse(acl) &&
       !(this.#hasSwitched && isDeny(acl) && scope.reachesOwn(acl));
-    // Either release 0.5 copied too much, or an ACL was narrowed to a group that is gone.
+    // An ACL was narrowed to a group that is gone. What release 0.5 copied too widely is only reported.
     const isSurplus: Test = (acl) => {
-      if (this.#hasSwitched || acl.resourceType === "TOPIC") return false;
-      if (scope.reachesOwn(acl)) return this.#stateOf(acl) === noteStates.unchecked;
+      if (this.#hasSwitched || scope.reachesOwn(acl)) return false;
       if (acl.resourceType !== "GROUP" || !this.#facts.listsAllGroups) return false;
       return !isWide(acl) && !scope.reachesKnown(acl) && !others.has(acl.resourceName);
     };

@@ -2,12 +2,15 @@
 // differences, and removes only ACLs for which the target's metadata has a note.
 
 import { createAcls, deleteAcls } from "../../../client/admin/acl-calls.ts";
+import { areDifferentTopics } from "../../../client/cluster/metadata-cache.ts";
+import { isCopy } from "../../../proto/mirror.ts";
 import type { Acl } from "../../../proto/security/acl.ts";
 import { coversName } from "../../../proto/security/acl-text.ts";
 import { aclNoteKey, aclsOf, readAuthorizer, readEchoes, readNames, takenFrom } from "./acl-facts.ts";
 import { differenceNotes, hiddenSettingNotes, settingNotes } from "./acl-notes.ts";
 import { isAllow, isDeny } from "./acl-patterns.ts";
 import { type AclChanges, claimsOf, decideAcls, noteStates } from "./acl-rule.ts";
+import { isShared } from "./acl-scope.ts";
 import { type MirrorEnds, someOf } from "./ends.ts";
 import { alterMirrors } from "./mirror-calls.ts";
 import type { Selection } from "./selection.ts";
@@ -65,12 +68,38 @@ async function compareAcls(
   ]);
   const { differences, ...changes } = decideAcls({ selection, there, here, notes, ...echoes, ...names });
   const onCluster = there.filter(({ resourceType }) => resourceType === "CLUSTER");
+  const own = names.ownNames.TOPIC;
+  const isCut = differences.narrowed.length + differences.withheld.length > 0 && isShared(own);
+  const reasons = isCut ? [`ACLs are kept away from this cluster's own topics: ${someOf(own)}`] : [];
+  const isHeld = changes.remove.length > 0 && hasLostTopics(survey);
+  if (isHeld)
+    reasons.push(
+      "the source has lost its topics, so the ACLs that it lacks are kept here until you fail " +
+        `over, or recover or delete those copies: ${aclsText(changes.remove)}`,
+    );
   return {
     ...changes,
+    ...(isHeld && { remove: [], forget: [] }),
     hints: hiddenSettingNotes(settings),
-    notes: [...differenceNotes(differences), ...settingNotes(...settings)],
+    notes: [...differenceNotes(differences), ...reasons, ...settingNotes(...settings)],
     clusterPrincipals: [...new Set(onCluster.map(({ principal }) => principal))],
   };
+}
+
+/**
+ * True if the source has none of the topics that it had when some copy last caught up. It may have returned
+ * with empty disks, and then it has revoked nothing.
+ */
+function hasLostTopics({ source, mirrors }: Survey): boolean {
+  const copies = mirrors.topics.filter(
+    ({ mirror }) => isCopy(mirror) && mirror.sourceClusterId === source.clusterId,
+  );
+  const { kept = [], lost = [] } = Object.groupBy(copies, ({ name, mirror }) => {
+    const found = source.topics.get(name);
+    return found === undefined || areDifferentTopics(found.topicId, mirror.sourceTopicId) ? "lost" : "kept";
+  });
+  const lostMs = lost.reduce((most, { mirror }) => Math.max(most, mirror.sinceMs, mirror.caughtUpMs), 0);
+  return lost.length > 0 && kept.every(({ mirror }) => mirror.sinceMs > lostMs);
 }
 
 export function aclsText(acls: readonly Acl[]): string {
