@@ -30,7 +30,7 @@ export interface TopicMirror {
   readonly missed: number;
   /** What needs an operator, with its remedy; empty if nothing does. */
   readonly problem: string;
-  /** For PROMOTED, the sum of the source's end offsets at that time; otherwise -1. */
+  /** For PROMOTED, the sum of the source's end offsets at that time; otherwise -1 or `rehearsalMark`. */
   readonly sourceEnd: number;
 }
 
@@ -68,6 +68,13 @@ export function isReadOnly(mirror: HasState): boolean {
 
 export function hasMovedHere(mirror: HasState): boolean {
   return mirror?.state === "PROMOTED" || mirror?.state === "FAILED_OVER";
+}
+
+export const rehearsalMark = -2;
+
+/** True if the operator has said that what is written to the topic will be discarded. */
+export function isRehearsal(mirror: TopicMirror | undefined): boolean {
+  return mirror?.state === "FAILED_OVER" && mirror.sourceEnd === rehearsalMark;
 }
 
 export const deletedNotePrefix = "deleted ";

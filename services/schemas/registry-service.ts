@@ -39,7 +39,9 @@ function highestLostId(image: MetadataImage, highestKnown: number): number {
   const { schemaIds } = perGeneration;
   const start = schemaIds * Math.max(generationOf(image.end), Math.floor(highestKnown / schemaIds));
   const mirror = findMirror(image, schemasTopic);
-  return mirror?.state === "FAILED_OVER" ? start + ((mirror.origins.length * idsPerMove) % schemaIds) : start;
+  const moves = mirror?.origins.length ?? 0;
+  // Any move before the last one may have been a failover.
+  return moves > 1 || mirror?.state === "FAILED_OVER" ? start + ((moves * idsPerMove) % schemaIds) : start;
 }
 
 export class RegistryService {

@@ -47,7 +47,7 @@ it("restores one topic beside the live registry, once its consumers have stopped
   await pair.failOver();
   await expect(back.recover(["_schemas"])).rejects.toThrow("in use: _schemas");
   await back.mirror({ topics: ["t"] });
-  await source.until("it waits", () => back.messages.join().includes("subscribe to it here: g. Stop"));
+  await source.until("it waits", () => back.messages.join().includes("run here: g. Stop"));
   await pair.run(consumer.close());
   await back.caughtUp();
   await back.promote();
@@ -64,7 +64,7 @@ it("restores nothing whose schema ids may mean something else here", async () =>
   await expect(back.mirror({ topics: ["t"] })).rejects.toThrow("schemas with the ids 2");
 });
 
-it("empties a topic of the cluster that was written last only by force", async () => {
+it("empties a topic in favor of an older backup only by force", async () => {
   const { pair, source, back } = await mirrored();
   await pair.failOver();
   await write(source, ["live"]);
@@ -72,23 +72,34 @@ it("empties a topic of the cluster that was written last only by force", async (
   await write(source, ["still"]);
   expect(await back.recover(["t"], true)).toEqual(["live", "still"]);
   expect(back.messages.at(-1)).toBe(
-    "warning: in use here, because this cluster has newer records than the source: t",
+    "warning: in use here, because the source is only an older copy of this cluster: t",
   );
 });
 
 it("takes back a rehearsal", async () => {
-  const { pair, target } = await mirrored();
+  const { pair, target, back } = await mirrored();
   await pair.failOver();
+  expect(await pair.recover()).toBeNull();
+  await pair.failOver(true);
   await write(target, ["a drill"]);
+  await expect(back.recover()).rejects.toThrow("in use: _schemas,t,u");
   expect(await pair.recover()).toEqual(["a drill"]);
   await pair.mirrorOnce();
   expect([await read(target), await committed(target)]).toEqual([["0:a", "1:b"], 1]);
 });
 
-it.each(["a consumer", "a producer", "an outage"])("knows a real failover by %s", async (sign) => {
-  const { pair, target } = await mirrored();
-  if (sign === "an outage") await target.world.runFor(70_000);
+it("recovers only the old primary after a real failover, even if that was written last", async () => {
+  const { pair, source, target, back } = await mirrored();
   await pair.failOver();
+  await write(target, ["real"]);
+  await write(source, ["stray"]);
+  await expect(pair.recover()).rejects.toThrow("in use: _schemas,t,u");
+  expect(await back.recover()).toEqual(["stray"]);
+});
+
+it.each(["a consumer", "a producer"])("takes back no rehearsal while %s runs", async (sign) => {
+  const { pair, target } = await mirrored();
+  await pair.failOver(true);
   await write(target, ["real"]);
   if (sign === "a consumer") await member(target, "u");
   const producer = new ProducerClient(target.env, { bootstrap: target.bootstrap });

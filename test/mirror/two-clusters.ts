@@ -109,8 +109,10 @@ export class TwoClusters {
     return await this.run(Promotion.prepare(this.ends, { ...defaults, ...options }).then((one) => one.run()));
   }
 
-  async failOver(): Promise<void> {
-    await this.run(planFailover(this.ends.target, []).then((plan) => failOver(this.ends.target, plan)));
+  async failOver(isRehearsal = false): Promise<void> {
+    await this.run(
+      planFailover(this.ends.target, []).then((plan) => failOver(this.ends.target, plan, isRehearsal)),
+    );
   }
 
   async verify(topic = "t") {

@@ -1,5 +1,5 @@
-// test: runs the commands of docs/guide/move.md and docs/operate/standby.md, and compares what they print with
-// the pages. Times, sizes and ids may differ.
+// test: runs the commands of docs/guide/move.md and docs/operate/standby.md, and compares what they print
+// with the pages. Times, sizes and ids may differ.
 import { expect, it } from "vitest";
 import { Admin, Consumer, Producer } from "../../client/index.ts";
 import { kafkaFrom, kafkaLibs } from "../../tools/bench/systems/apache-kafka.ts";

@@ -1,5 +1,5 @@
-// test: release 0.5 gave the producers of a recovered cluster the ids of copied ones. They keep running through
-// the upgrade, and write to a topic that has moved here.
+// test: release 0.5 gave the producers of a recovered cluster the ids of copied ones. They keep running
+// through the upgrade, and write to a topic that has moved here.
 import { expect, it } from "vitest";
 import { Consumer, Producer } from "../../client/index.ts";
 import { skipWhen } from "../parts/missing.ts";

@@ -139,10 +139,8 @@ export function layoutOf(site: Site, changing: string): Promise<Map<string, stri
     )) {
       const [described] = await admin.describeConfigs([{ type: "topic", name }]);
       const own = described!.configs.filter((one) => one.source === "topic" && one.name !== changing);
-      layout.set(
-        name,
-        `${partitions.map(({ replicas }) => replicas.length)} ${own.map((one) => `${one.name}=${one.value}`).sort()}`,
-      );
+      const settings = own.map((one) => `${one.name}=${one.value}`).sort();
+      layout.set(name, `${partitions.map(({ replicas }) => replicas.length)} ${settings}`);
     }
     return layout;
   });

@@ -154,8 +154,7 @@ export class Ledger {
         checks.hold(
           "lifetime: a record stays at its offset, unless a command announced its loss",
           actual[at] === undefined ? excused.has(topic) : actual[at] === expected,
-          () =>
-            `${topic} ${value}, ${outcome} at ${write.endedMs}, should be at ${expected}: ${actual[at] ?? "missing"}`,
+          () => `${topic} ${value}, ${outcome} at ${write.endedMs}, is at ${actual[at]}, not ${expected}`,
         );
         if (actual[at] !== undefined) excused.delete(topic);
         else if (outcome === "acknowledged" && write.endedMs > this.#auditedMs)

@@ -1,5 +1,5 @@
-// test: the commands of `ottla mirror` between two clusters of a lifetime run. They call what the command line
-// calls, and every message goes to the remedies.
+// test: the commands of `ottla mirror` between two clusters of a lifetime run. They call what the command
+// line calls, and every message goes to the remedies.
 import type { ClientEnv } from "../../../base/ports/env.ts";
 import type { VirtualNode } from "../../../base/virtual/node.ts";
 import { findMirror } from "../../../cluster/metadata/image.ts";
@@ -132,11 +132,11 @@ export class MirrorLink {
   }
 
   /** Returns what the command prints for each topic: the time since which records may be missing. */
-  failOver(topics: readonly string[] = []): Promise<Map<string, number>> {
+  failOver(topics: readonly string[] = [], isRehearsal = false): Promise<Map<string, number>> {
     return this.#command(`failover ${topics}`, async ({ target }) => {
       const plan = await planFailover(target, topics);
       const shiftMs = this.#stage.nowMs - plan.nowMs - markersMs;
-      await failOver(target, plan);
+      await failOver(target, plan, isRehearsal);
       return new Map(plan.topics.map(({ name, mirror }) => [name, mirror.caughtUpMs + shiftMs]));
     });
   }
@@ -156,10 +156,10 @@ export class MirrorLink {
         force: false,
         onMessage,
       });
-      for (const topic of survey.topics)
-        stage.count(
-          `lifetime: topics recovered ${(await recoverTopic(ends, topic, survey, { save })) ? "from scratch" : "in place"}`,
-        );
+      for (const topic of survey.topics) {
+        const ranges = await recoverTopic(ends, topic, survey, { save });
+        stage.count(`lifetime: topics recovered ${ranges ? "from scratch" : "in place"}`);
+      }
       const isLive = this.#target === this.#context.shop.site;
       const wrong = isLive ? survey.topics.filter(({ target }) => target).map(({ name }) => name) : inUse;
       stage.checks.hold(

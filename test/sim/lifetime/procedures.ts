@@ -160,7 +160,7 @@ async function moveIn(operator: Operator, nodes: number): Promise<void> {
 
 async function rehearse({ stage, other }: Operator, link: MirrorLink): Promise<void> {
   stage.count("lifetime: rehearsals");
-  await link.failOver();
+  await link.failOver([], true);
   await using producer = new ProducerClient(stage.env, other!.as("till"));
   await producer.send({ topic: "orders", value: "a drill" });
   await link.recover();

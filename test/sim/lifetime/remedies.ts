@@ -74,9 +74,8 @@ const remedies: readonly Remedy[] = [
   ],
   [
     "stop consumers",
-    /topic (\S+) is not restored while .* here: (.*?)\. Stop/,
-    ({ shop }, topic, groups) =>
-      shop.stop(({ user, reads }) => groups.split(", ").includes(user) && reads === topic),
+    /is not restored while these groups run here: (.*?)\. Stop/,
+    ({ shop }, groups) => shop.stop(({ user }) => groups.split(", ").includes(user)),
   ],
   [
     "stop consumers",

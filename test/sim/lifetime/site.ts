@@ -1,5 +1,5 @@
-// test: one secured cluster of a lifetime run. Each has defaults of its own, and half of them have the cluster
-// id of the container image.
+// test: one secured cluster of a lifetime run. Each has defaults of its own, and half of them have the
+// cluster id of the container image.
 import { uuidFromBytes } from "../../../base/uuid.ts";
 import { AdminClient } from "../../../client/admin/admin.ts";
 import type { ConnectionConfig } from "../../../client/options/connection-options.ts";

@@ -58,6 +58,7 @@ export function addTakeOverCommands(mirror: Command): void {
     .action(promote);
   withTopics("failover", "all mirrored topics")
     .description("make the topics writable as they are, because the source is gone")
+    .option("--rehearsal", "the source stays in use, and `recover --all` may discard what is written here")
     .action(failover);
   withSource(
     withTopics("recover", "all topics that have failed, or that a failover or its rehearsal has left behind"),
@@ -114,15 +115,18 @@ async function promote(topics: string[], flags: PromoteFlags): Promise<void> {
   });
 }
 
-function nextSteps(topics: readonly string[]): string {
+function nextSteps(topics: readonly string[], isRehearsal = false): string {
   const applications = topics.flatMap((name) => /^(.+)-ottla-manifest$/.exec(name)?.[1] ?? []);
   const adoptions = applications.map(
     (name) => `\nBefore you start ${name}, run: ottla streams adopt ${name} --execute`,
   );
-  return `Start the clients with this cluster's address.${adoptions.join("")}`;
+  const start = isRehearsal
+    ? "Start only test clients here: `ottla mirror recover --all` will discard their records."
+    : "Start the clients with this cluster's address.";
+  return `${start}${adoptions.join("")}`;
 }
 
-async function failover(topics: string[], flags: TakeOverFlags): Promise<void> {
+async function failover(topics: string[], flags: TakeOverFlags & { rehearsal?: boolean }): Promise<void> {
   const executes = isExecuted(flags);
   await withTarget(flags, async (target) => {
     const plan = await planFailover(target, topics);
@@ -136,14 +140,14 @@ async function failover(topics: string[], flags: TakeOverFlags): Promise<void> {
     });
     const warnings = names.length === 0 ? [] : [...problems, ...notes];
     if (warnings.length > 0) progress(listText("The mirror last reported", warnings));
-    if (executes) await failOver(target, plan);
+    if (executes) await failOver(target, plan, flags.rehearsal);
     if (flags.json) return printJson({ topics: plan.topics, executed: executes });
     if (names.length === 0) return;
     print(
       `These topics ${executes ? "are" : "would be"} writable, without the records that were not copied.`,
     );
     if (!executes) print("Retention then applies: in an old backup, raise retention.ms first.");
-    if (executes) print(nextSteps(names));
+    if (executes) print(nextSteps(names, flags.rehearsal));
     else progress(notExecuted);
   });
 }

@@ -64,6 +64,17 @@ export async function findLeaders({ cluster }: AdminCalls, wanted: readonly Topi
     await cluster.refreshedAtOnce();
 }
 
+/** The topics that have no offline partition. */
+export async function onlineTopics<Topic extends ListedTopic>(
+  calls: AdminCalls,
+  topics: readonly Topic[],
+): Promise<Topic[]> {
+  await findLeaders(calls, partitionsOf(topics));
+  return topics.filter(({ name }) =>
+    calls.cluster.cache.topic(name)?.partitions.every(({ leader }) => leader >= 0),
+  );
+}
+
 /** In the order of `wanted`. */
 export async function offsetsOf(
   calls: AdminCalls,

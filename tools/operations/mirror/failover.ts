@@ -2,8 +2,8 @@
 // change per topic: the partitions' leaders abort the source's open transactions by themselves.
 import { messageOf } from "../../../base/message-of.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
-import { isCopy, isReadOnly } from "../../../proto/mirror.ts";
-import { offsetsOf, partitionsOf } from "./ends.ts";
+import { isCopy, isReadOnly, rehearsalMark } from "../../../proto/mirror.ts";
+import { offsetsOf, onlineTopics, partitionsOf } from "./ends.ts";
 import {
   alterMirrors,
   changeOf,
@@ -26,15 +26,20 @@ export async function planFailover(calls: AdminCalls, patterns: readonly string[
   };
 }
 
-export async function failOver(calls: AdminCalls, { topics, nowMs }: Mirrors): Promise<void> {
+export async function failOver(
+  calls: AdminCalls,
+  { topics, nowMs }: Mirrors,
+  isRehearsal = false,
+): Promise<void> {
   // A topic that was only the source of a promotion becomes an ordinary one again.
   const copies = topics.filter(({ mirror }) => mirror.origins.length > 0);
+  const facts = { sinceMs: nowMs, problem: "", sourceEnd: isRehearsal ? rehearsalMark : -1 };
   const changes = topics.map((one) =>
-    changeOf(one, { state: one.mirror.origins.length > 0 ? "FAILED_OVER" : "", sinceMs: nowMs, problem: "" }),
+    changeOf(one, { state: one.mirror.origins.length > 0 ? "FAILED_OVER" : "", ...facts }),
   );
-  // An offline partition must not hold up the failover.
-  const noting = offsetsOf(calls, partitionsOf(copies), "end").then((ends) =>
-    alterMirrors(calls, [], endsNotes(copies, ends, nowMs)),
+  // A broker that hangs must not hold up the failover.
+  const noting = onlineTopics(calls, copies).then(async (online) =>
+    alterMirrors(calls, [], endsNotes(online, await offsetsOf(calls, partitionsOf(online), "end"), nowMs)),
   );
   await Promise.race([noting, calls.cluster.sleeper.sleep(notingMs)]).catch(() => {});
   await alterMirrors(calls, changes);

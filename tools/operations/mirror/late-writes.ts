@@ -1,5 +1,6 @@
 // shell: finds records that reach the source after their topic has moved. Nothing can make Apache Kafka
 // read-only, nor a cluster that comes back after a failover.
+import { isRehearsal } from "../../../proto/mirror.ts";
 import { type MirrorEnds, offsetSums } from "./ends.ts";
 import { schemasTopic } from "./selection.ts";
 import type { SurveyedTopic } from "./survey.ts";
@@ -10,7 +11,7 @@ export class LateWrites {
   #firstEnds = new Map<string, number>();
 
   async find({ source }: MirrorEnds, topics: readonly SurveyedTopic[]): Promise<string[]> {
-    const moved = topics.filter(({ action }) => action === "moved");
+    const moved = topics.filter(({ action, target }) => action === "moved" && !isRehearsal(target!.mirror));
     const ends = await offsetSums(
       source,
       moved.map((one) => one.source!),

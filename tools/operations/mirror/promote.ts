@@ -1,10 +1,11 @@
 // shell: a planned move. The topics become writable only once they hold everything that the source has, and
 // the groups' last offsets. It copies the rest itself, so it needs no mirror process, and can be repeated.
 import { messageOf } from "../../../base/message-of.ts";
+import { splitList } from "../../../base/text.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import { hasBrokerCode, hasClientCode } from "../../../client/errors.ts";
 import { topicPartitionKey } from "../../../client/topic-partition.ts";
-import { isCopy, isReadOnly } from "../../../proto/mirror.ts";
+import { isCopy, isReadOnly, mirrorSettings } from "../../../proto/mirror.ts";
 import type { Acl } from "../../../proto/security/acl.ts";
 import { aclNoteKey, aclsText, coversTopic, planAcls, syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
@@ -64,6 +65,10 @@ export class Promotion {
   static async prepare(ends: MirrorEnds, options: PromotionOptions): Promise<Promotion> {
     const survey = await surveyTopics(ends, () => true);
     const known = survey.topics.filter(({ action }) => ["copy", "failed", "moved"].includes(action));
+    const taken = survey.topics.find(
+      ({ name, action }) => action === "conflict" && options.topics.includes(name),
+    );
+    if (taken !== undefined) throw new Error(`topic ${taken.name} is not mirrored: ${taken.reason}`);
     const orphans = known.filter(({ source }) => source === undefined && options.topics.length === 0);
     for (const { name } of orphans)
       options.onMessage(`warning: ${name} is no longer at the source, and stays a read-only copy`);
@@ -182,7 +187,7 @@ export class Promotion {
     await alterMirrors(
       target,
       this.#topics.map((one) => changeOf(one.target!, { ...done, sourceEnd: sums.get(one.name)! })),
-      endsNotes(copied, ends, nowMs),
+      endsNotes(copied, this.#originalEnds(ends), nowMs),
     ).catch((error) => {
       throw new Error(`${messageOf(error)}; run this command again to finish the promotion`, {
         cause: error,
@@ -194,6 +199,17 @@ export class Promotion {
     await logsInState(target, copied, "PROMOTED").catch(warn);
     if (this.#isSourceReadOnly) await this.#prepareWayBack(acls).catch(warn);
     return { groups, isSourceReadOnly: this.#isSourceReadOnly };
+  }
+
+  /** What a backup has taken since its failover is not part of the topic that it restores. */
+  #originalEnds(ends: readonly number[]): number[] {
+    const limits = this.#topics.flatMap((topic) => {
+      const values = topic.settings?.values;
+      const hasFailedOver = values?.get(mirrorSettings.state) === "FAILED_OVER";
+      const noted = splitList((hasFailedOver && values.get(mirrorSettings.ends)) || "");
+      return partitionsOf([copiedPart(topic)]).map(({ partition }) => noted[partition]);
+    });
+    return ends.map((end, at) => Number(limits[at] ?? end));
   }
 
   /** Notes at the source when the groups moved, and which of its ACLs are now the target's to revoke. */

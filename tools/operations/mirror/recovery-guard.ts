@@ -1,12 +1,13 @@
 // shell: decides which topics `ottla mirror recover` may take. It leaves out those that are in use, unless it
 // is forced, and then says so.
 import { sleep } from "../../../base/with-timeout.ts";
-import { isReadOnly, mirrorSilenceMs } from "../../../proto/mirror.ts";
+import { isReadOnly, isRehearsal, mirrorSettings } from "../../../proto/mirror.ts";
 import { type MirrorEnds, someOf } from "./ends.ts";
+import { describeMirrors } from "./mirror-calls.ts";
 import { findDivergence, holdTopics, recoverable } from "./recover.ts";
-import { schemasTopic } from "./selection.ts";
 import { areRelated, hasTakenOver, type Survey, type SurveyedTopic, surveyTopics } from "./survey.ts";
-import { readersByTopic, topicsBeingWritten, wasWrittenLast } from "./topic-use.ts";
+import { isFollowed } from "./topic-sync.ts";
+import { hasOwnRecords, readersByTopic, topicsBeingWritten } from "./topic-use.ts";
 
 export interface RecoveryOptions {
   /** Names or patterns; without any, all that `recoverable` finds. */
@@ -38,33 +39,30 @@ export async function beginRecovery(ends: MirrorEnds, options: RecoveryOptions):
   const all = await surveyTopics(ends, () => true);
   const wanted = recoverable(all, options.topics);
   const present = wanted.filter(({ action }) => action !== "deleted");
-  // These have failed over to this cluster, and --all takes them only if that was a rehearsal.
-  const rehearsed = present.filter(({ action }) => action === "moved" && options.topics.length === 0);
-  const uses = await liveTopics(ends, all, present, rehearsed);
+  const isAll = options.topics.length === 0;
+  const uses = await liveTopics(ends, all, present, isAll);
   const rest = present.filter(({ name }) => !uses.has(name));
-  for (const [name, text] of await clientsOf(ends, { ...all, topics: rest }, rehearsed, options))
-    uses.set(name, text);
-  const spread = (from: readonly SurveyedTopic[], to: readonly SurveyedTopic[], text: string): void => {
-    if (!from.some(({ name }) => uses.has(name))) return;
-    for (const { name } of to) if (!uses.has(name)) uses.set(name, text);
-  };
-  spread(rehearsed, rehearsed, "other topics that have failed over are");
-  const writable = present.filter(isWritable);
-  const schemas = writable.filter(({ name }) => name === schemasTopic);
-  spread(writable, schemas, "other topics need the registry");
+  const clients = await clientsOf(ends, { ...all, topics: rest }, options);
+  // Where some applications run, others may be idle for the moment.
+  const writable = rest.filter(isWritable).map(({ name }) => name);
+  for (const [name, text] of clients) uses.set(name, text);
+  if (writable.some((name) => clients.has(name)))
+    for (const name of writable) if (!uses.has(name)) uses.set(name, "applications run on this cluster");
 
   for (const [text, names] of Map.groupBy(uses.keys(), (name) => uses.get(name)!))
     onMessage(`warning: in use here, because ${text}: ${someOf(names, 20)}`);
   const left = force ? [] : wanted.filter(({ name }) => uses.has(name));
   if (left.length > 0)
     onMessage(
-      "Those topics are left alone. Check that --bootstrap names the cluster that should give up its " +
-        "records, and stop its clients. --force makes topics read-only and can empty them although they " +
-        "are in use",
+      "Those topics are left alone. Stop their clients here. If their records here are not needed, as " +
+        "after a rehearsal, add --force: that makes them read-only, and empties those that have diverged",
     );
   const survey = { ...all, topics: wanted.filter((one) => !left.includes(one)) };
   if (executes) await holdTopics(ends, survey.topics, survey);
-  const isIncomplete = survey.topics.length === 0 || left.some((one) => !rehearsed.includes(one));
+  // Topics that have really failed over are not what --all was meant for.
+  const isMeant = ({ action, target }: SurveyedTopic): boolean =>
+    !isAll || action !== "moved" || isRehearsal(target!.mirror);
+  const isIncomplete = survey.topics.length === 0 || left.some(isMeant);
   return { survey, inUse: left.map(({ name }) => name), isIncomplete };
 }
 
@@ -72,36 +70,45 @@ function isWritable({ target }: SurveyedTopic): boolean {
   return !isReadOnly(target!.mirror);
 }
 
-/** Of two clusters that both accept records, the live one is the one that was written last. */
+/** The topics whose records show that this cluster, and not the source, is their home. */
 async function liveTopics(
   ends: MirrorEnds,
   all: Survey,
   wanted: readonly SurveyedTopic[],
-  rehearsed: readonly SurveyedTopic[],
+  isAll: boolean,
 ): Promise<Uses> {
   const uses: Uses = new Map();
-  const judge = async (topics: readonly SurveyedTopic[], by: readonly SurveyedTopic[]): Promise<void> => {
-    if (topics.length === 0 || !(await wasWrittenLast(ends, by))) return;
-    for (const { name } of topics) uses.set(name, "this cluster has newer records than the source");
-  };
+  // Naming a topic that has moved here takes its move back, unless the source was closed for it.
+  const moved = wanted.filter(
+    ({ action, target, settings }) =>
+      action === "moved" &&
+      !isRehearsal(target!.mirror) &&
+      (isAll || settings!.values.get(mirrorSettings.state) === "READ_ONLY"),
+  );
+  if (moved.length > 0 && (await hasOwnRecords(ends, "target", moved)))
+    for (const { name } of moved)
+      uses.set(name, "this cluster has taken over, and has had new records since");
+
   const isContested = (one: SurveyedTopic): boolean => one.action === "conflict" && areRelated(one, all);
-  await judge(
-    wanted.filter((one) => isContested(one) && isWritable(one)),
-    all.topics.filter((one) => isContested(one) || hasTakenOver(one, all) || one.action === "copy"),
-  );
-  // A rehearsal may write last too, but its source was running until then.
-  const followsOutage = rehearsed.every(
-    ({ target }) => target!.mirror!.sinceMs - target!.mirror!.caughtUpMs > mirrorSilenceMs / 2,
-  );
-  if (followsOutage) await judge(rehearsed, rehearsed);
+  const contested = wanted.filter((one) => isContested(one) && isWritable(one));
+  if (contested.length === 0) return uses;
+  const taken = all.topics.filter((one) => isContested(one) || hasTakenOver(one, all) || isFollowed(one));
+  if (
+    !(await hasOwnRecords(ends, "source", taken)) &&
+    (await hasOwnRecords(ends, "target", taken.filter(isWritable)))
+  )
+    for (const { name } of contested) uses.set(name, "the source is only an older copy of this cluster");
+  // Apache Kafka has no rehearsals, and a mirror's user need not have the right to ask.
+  const { topics } = await describeMirrors(ends.source).catch(() => ({ topics: [] }));
+  const rehearsing = new Set(topics.filter(({ mirror }) => isRehearsal(mirror)).map(({ name }) => name));
+  for (const { name } of contested) if (rehearsing.has(name)) uses.set(name, "the source is only rehearsing");
   return uses;
 }
 
 async function clientsOf(
   ends: MirrorEnds,
   survey: Survey,
-  rehearsed: readonly SurveyedTopic[],
-  { executes, force, onMessage }: RecoveryOptions,
+  { topics: named, executes, force, onMessage }: RecoveryOptions,
 ): Promise<Uses> {
   const { clock } = ends.env;
   const writable = survey.topics.filter(isWritable).map(({ target }) => target!);
@@ -114,9 +121,12 @@ async function clientsOf(
     survey.topics.map(({ name }) => name),
   );
   let read: string[] = [];
-  // Consumers lose nothing if their topic continues in place.
+  // Consumers lose nothing if their topic continues in place, but they show that a failover is in use.
   for (const topic of survey.topics.filter(({ name }) => readers.has(name) && !uses.has(name)))
-    if (rehearsed.includes(topic) || (await findDivergence(ends, topic, survey)) !== null)
+    if (
+      (topic.action === "moved" && named.length === 0) ||
+      (await findDivergence(ends, topic, survey)) !== null
+    )
       read.push(topic.name);
   if (executes && !force && uses.size === 0 && read.length > 0) {
     onMessage(`waiting up to a minute for the consumers of ${someOf(read)} to leave`);

@@ -175,7 +175,8 @@ function takenText(name: string): string {
     ? "this cluster has schemas of its own, so copied records could be decoded with the wrong ones. Merge " +
         `them with \`ottla schemas export\` and \`import\`, and add --exclude-topics ${schemasTopic}`
     : "this cluster has another topic of that name, which may be in use. To keep it, add the name to " +
-        "--exclude-topics. To replace it, stop its clients, save the records that you need, and delete it";
+        "--exclude-topics. To replace it, stop its clients, save its records with " +
+        `\`ottla consume ${name} --from-beginning --to-end --json\`, and delete it`;
 }
 
 /** The entry of a topic that starts to be mirrored. */

@@ -5,10 +5,19 @@ import { sleep } from "../../../base/with-timeout.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { listGroups, tryDescribeGroups } from "../../../client/admin/group-calls.ts";
 import type { TopicPartition } from "../../../client/topic-partition.ts";
+import { fingerprintOf, maybeSameBatch } from "../../../proto/batch/fingerprint.ts";
 import { batch } from "../../../proto/batch/header.ts";
-import { type ListedTopic, type MirrorEnds, offsetSums, offsetsOf, partitionsOf, someOf } from "./ends.ts";
+import {
+  type ListedTopic,
+  type MirrorEnds,
+  offsetSums,
+  offsetsOf,
+  onlineTopics,
+  partitionsOf,
+  someOf,
+} from "./ends.ts";
 import { groupsOfTopics } from "./group-sync.ts";
-import { LogCursor } from "./log-cursor.ts";
+import { type CursorBatch, LogCursor } from "./log-cursor.ts";
 import { groupFilter, type Selection } from "./selection.ts";
 import type { Survey, SurveyedTopic } from "./survey.ts";
 import { originsIn } from "./topic-settings.ts";
@@ -17,15 +26,18 @@ const quietMs = 2_000;
 const partitionsAtOnce = 8;
 const markersMax = 100;
 
+async function runningGroups(calls: AdminCalls): Promise<string[]> {
+  const running = (await listGroups(calls, {})).filter(({ state }) => state !== "Empty" && state !== "Dead");
+  return running.map(({ groupId }) => groupId);
+}
+
 /** By topic: the groups whose members subscribe to it. Topics without any are left out. */
 export async function readersByTopic(
   calls: AdminCalls,
   names: readonly string[],
 ): Promise<Map<string, string[]>> {
-  const running = (await listGroups(calls, {})).filter(({ state }) => state !== "Empty" && state !== "Dead");
   const readers = new Map<string, string[]>();
-  const ids = running.map(({ groupId }) => groupId);
-  for (const [id, group] of await tryDescribeGroups(calls, ids)) {
+  for (const [id, group] of await tryDescribeGroups(calls, await runningGroups(calls))) {
     if (group instanceof Error) continue;
     const topics = new Set(
       group.members.flatMap(({ subscribedTopics, assignment }) => [
@@ -43,7 +55,8 @@ export async function readersByTopic(
 
 /**
  * By topic: why it cannot be restored yet. The consumers of a deleted topic would read it from the beginning
- * as soon as it exists again, long before their offsets arrive.
+ * as soon as it exists again, long before their offsets arrive. Any member may be one, because a pattern
+ * does not show in its subscription.
  */
 export async function awaitedRestores(
   ends: MirrorEnds,
@@ -57,18 +70,20 @@ export async function awaitedRestores(
     )
     .map(({ name }) => name);
   const texts = new Map<string, string>();
-  const isSelected = groupFilter(selection);
-  for (const [name, ids] of names.length === 0 ? [] : await readersByTopic(ends.target, names)) {
-    const { all } = await groupsOfTopics(
-      ends.source,
-      new Set([name]),
-      (id) => ids.includes(id) && isSelected(id),
+  if (names.length === 0) return texts;
+  const running = (await runningGroups(ends.target)).filter(groupFilter(selection));
+  const groups = await groupsOfTopics(ends.source, new Set(names), (id) => running.includes(id));
+  const topicsOf = await groups.topicsOf();
+  for (const name of names) {
+    const ids = someOf(
+      groups.all.filter((id) => topicsOf.get(id)!.includes(name)),
+      20,
     );
-    if (all.length > 0)
+    if (ids)
       texts.set(
         name,
-        `topic ${name} is not restored while these groups subscribe to it here: ${someOf(all, 20)}. Stop ` +
-          "them until it is promoted. A group in --exclude-groups reads it from the beginning instead",
+        `topic ${name} is not restored while these groups run here: ${ids}. Stop them, or they may read ` +
+          "it from the beginning. Their consumers of other topics can return once the copy has begun",
       );
   }
   return texts;
@@ -86,40 +101,46 @@ export async function topicsBeingWritten(
   return topics.map(({ name }) => name).filter((name) => after.get(name) !== before.get(name));
 }
 
-/** True if, of the records that only one end has, the target's are the newest. */
-export async function wasWrittenLast(
-  { source, target }: MirrorEnds,
+/**
+ * True if, at this end, the last record of some partition is not at the other end. Markers do not count,
+ * because a failover and a transaction's timeout write them too. Nor do topics with an offline partition.
+ */
+export async function hasOwnRecords(
+  ends: MirrorEnds,
+  end: "source" | "target",
   topics: readonly SurveyedTopic[],
 ): Promise<boolean> {
-  const partitions = partitionsOf(
-    topics.map((one) => ({ ...one, partitions: Math.min(one.source!.partitions, one.target!.partitions) })),
-  );
-  const [there, here] = await Promise.all([lastBatches(source, partitions), lastBatches(target, partitions)]);
-  const newestOf = (own: readonly LastBatch[], other: readonly LastBatch[]): number =>
-    own
-      .filter(({ end, timestamp }, at) => end > other[at]!.end || timestamp > other[at]!.timestamp)
-      .reduce((newest, { timestamp }) => Math.max(newest, timestamp), -1);
-  return newestOf(here, there) > newestOf(there, here);
-}
-
-interface LastBatch {
-  readonly end: number;
-  readonly timestamp: number;
-}
-
-/** Markers do not count, because a failover and a transaction's timeout write them too. */
-async function lastBatches(calls: AdminCalls, partitions: readonly TopicPartition[]): Promise<LastBatch[]> {
-  const starts = await offsetsOf(calls, partitions, "start");
-  const ends = await offsetsOf(calls, partitions, "end");
-  const found = partitions.map((): LastBatch => ({ end: -1, timestamp: -1 }));
+  const own = ends[end];
+  const other = end === "source" ? ends.target : ends.source;
+  const shared = topics.map(({ source, target }) => ({
+    ...source!,
+    partitions: Math.min(source!.partitions, target!.partitions),
+  }));
+  const partitions = partitionsOf(await onlineTopics(other, await onlineTopics(own, shared)));
+  const ownEnds = await offsetsOf(own, partitions, "end");
+  const otherEnds = await offsetsOf(other, partitions, "end");
+  const isOwn = async (at: number): Promise<boolean> => {
+    const last = await lastBatch(own, partitions[at]!, ownEnds[at]!);
+    if (last === null || last.end > otherEnds[at]!) return last !== null;
+    const twin = await new LogCursor(other, partitions[at]!, last.end - 1, otherEnds[at]!).next();
+    // Retention or compaction may have removed it there.
+    if (twin === null || twin.base >= last.end || batch.recordCount(twin.bytes, 0) === 0) return false;
+    const { codecs } = ends.env;
+    return !maybeSameBatch(fingerprintOf(last.bytes, 0, codecs), fingerprintOf(twin.bytes, 0, codecs));
+  };
+  let isFound = false;
   await forEachAtOnce([...partitions.keys()], partitionsAtOnce, async (at) => {
-    const end = ends[at]!;
-    for (let offset = end - 1; offset >= Math.max(starts[at]!, end - markersMax); offset--) {
-      const one = await new LogCursor(calls, partitions[at]!, offset, end).next();
-      if (one === null || batch.isControl(one.bytes, 0)) continue;
-      found[at] = { end: one.end, timestamp: batch.maxTimestamp(one.bytes, 0) };
-      return;
-    }
+    if (!isFound && (await isOwn(at))) isFound = true;
   });
-  return found;
+  return isFound;
+}
+
+async function lastBatch(calls: AdminCalls, at: TopicPartition, end: number): Promise<CursorBatch | null> {
+  for (let offset = end - 1; offset >= Math.max(0, end - markersMax); offset--) {
+    const cursor = new LogCursor(calls, at, offset, end);
+    const one = await cursor.next();
+    if (one === null || offset < cursor.start) break;
+    if (!batch.isControl(one.bytes, 0) && batch.recordCount(one.bytes, 0) > 0) return one;
+  }
+  return null;
 }
