@@ -308,8 +308,8 @@ export class TransactionSession implements SenderTransaction {
 
   #fenceAsExpired(cause: unknown = new BrokerError("INVALID_PRODUCER_ID_MAPPING")): ClientError {
     const text =
-      `the transactional id ${this.transactionalId} has expired (transactional.id.expiration.ms), and a ` +
-      "newer producer may have taken over; create a new producer to continue";
+      `the transactional id ${this.transactionalId} has expired (transactional.id.expiration.ms) or was ` +
+      "used on another cluster, and a newer producer may have taken over; create a new producer to continue";
     return this.#fence(text, cause);
   }
 

@@ -68,7 +68,7 @@ it("gives out no id or epoch twice after its directories are restored", async ()
   expect((await read(cluster)).map((one) => one.split(":")[1])).toEqual(["cashier", "a", "b", "c"]);
 });
 
-it("lets a running transactional producer keep its id after a restart", async () => {
+it("changes the id of only a new instance after a restart, and keeps counting epochs", async () => {
   const { source: cluster, ends } = await TwoClusters.start();
   await create(cluster);
   await cluster.run((await writeInTransaction(cluster, "cashier")).commit());
@@ -81,4 +81,8 @@ it("lets a running transactional producer keep its id after a restart", async ()
     producerId,
     producerEpoch: producerEpoch + 1,
   });
+  const successor = await cluster.run(
+    ends.source.cluster.toAny(apis.InitProducerId, { ...body, producerId: -1, producerEpoch: -1 }),
+  );
+  expect([successor.producerId === producerId, successor.producerEpoch]).toEqual([false, producerEpoch + 2]);
 });

@@ -32,7 +32,8 @@ function isOver({ state }: Transaction): boolean {
 function epochProblem(before: Transaction, after: Transaction): string | null {
   const change = `${textOf(before)}, then ${textOf(after)}`;
   const isSameId = before.producerId === after.producerId;
-  if (!isSameId) return isOver(after) && after.producerEpoch === 0 ? null : `another producer: ${change}`;
+  const isFirstEpoch = [0, before.producerEpoch + 1].includes(after.producerEpoch);
+  if (!isSameId) return isOver(after) && isFirstEpoch ? null : `another producer: ${change}`;
   const raised = after.producerEpoch - before.producerEpoch;
   if (raised < 0) return `the epoch went back: ${change}`;
   const isDecided = after.state === "PrepareCommit" || after.state === "PrepareAbort";

@@ -90,7 +90,9 @@ export function decideInit(
   }
   if (newProducerId === null) return needsProducerId;
   const previousProducerId = current?.producerId ?? present?.producerId ?? -1;
-  const next = { ...empty, producerId: newProducerId, producerEpoch: 0, previousProducerId };
+  // Flink takes epoch 0 for an unused transactional id, and stops aborting its leftovers there.
+  const producerEpoch = current !== null && current.producerEpoch < epochMax ? current.producerEpoch + 1 : 0;
+  const next = { ...empty, producerId: newProducerId, producerEpoch, previousProducerId };
   return { next, reply: done(next) };
 }
 
@@ -128,7 +130,7 @@ function isPresent(current: Transaction, sent: ProducerIdentity): boolean {
 /** True if the producer missed the response to its last request, which changed its epoch. */
 function repeatsLast(current: Transaction, sent: ProducerIdentity): boolean {
   const { producerId, producerEpoch, previousProducerId, lastProducerEpoch } = current;
-  // A producer id starts at epoch 0, so the preceding epoch belongs to the previous producer id.
+  // Epochs that are used up restart at 0, so the preceding epoch belongs to the previous producer id.
   const lastProducerId = producerEpoch === 0 ? previousProducerId : producerId;
   return (
     sent.producerEpoch >= 0 && sent.producerEpoch === lastProducerEpoch && sent.producerId === lastProducerId
