@@ -71,6 +71,9 @@ export function hasMovedHere(mirror: HasState): boolean {
 }
 
 export const rehearsalMark = -2;
+export const rehearsalText =
+  "nothing is copied during a rehearsal. To end it and discard what was written here, run " +
+  "`ottla mirror recover --all`";
 
 /** True if the operator has said that what is written to the topic will be discarded. */
 export function isRehearsal(mirror: TopicMirror | undefined): boolean {

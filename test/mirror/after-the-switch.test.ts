@@ -151,3 +151,17 @@ it("tells a member that follows a failover to rejoin", async () => {
   const response = await pair.run(pair.ends.target.cluster.toAny(apis.ConsumerGroupHeartbeat, heartbeat));
   expect(errorName(response.errorCode)).toBe("UNKNOWN_MEMBER_ID");
 });
+
+it("names a topic that once moved here, and that the cluster which took over has recreated", async () => {
+  const { pair, source, target } = await withTwoTopics();
+  const back = new TwoClusters(target, source);
+  await pair.mirrorOnce();
+  await pair.promote();
+  await back.mirrorOnce();
+  await back.failOver();
+  await pair.run(source.admin.deleteTopics(["u"]));
+  await create(source, {}, "u");
+  await pair.recover();
+  await pair.mirrorOnce();
+  expect(pair.messages.join()).toContain("topic u is not copied: this cluster has another topic");
+});

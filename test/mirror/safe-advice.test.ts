@@ -175,3 +175,34 @@ it.each(["promote", "failOver"] as const)("leaves a topic configured as it was a
   expect(Object.fromEntries(own.map(({ name, value }) => [name, Number(value)]))).toEqual(configs);
   expect((await pair.run(source.admin.describeTopics(["t"])))[0]!.partitions[0]!.replicas).toHaveLength(2);
 });
+
+it("reports a rehearsal until it ends or turns real, and promotes nothing meanwhile", async () => {
+  const { pair, target, back } = await mirrored();
+  await pair.failOver(true);
+  expect((await pair.run(pair.entry()))!.problem).toContain("nothing is copied");
+  await expect(pair.promote()).rejects.toThrow("during a rehearsal");
+  await pair.failOver();
+  await write(target, ["real"]);
+  await expect(pair.recover()).rejects.toThrow("in use");
+  expect(await back.recover()).toBeNull();
+});
+
+it("spares the live topics while another one is being restored", async () => {
+  const { pair, source, back } = await mirrored();
+  await write(source, Array(20).fill("x".repeat(20_000)));
+  await pair.mirrorOnce();
+  await write(source, ["newer"], "u");
+  await pair.run(source.admin.deleteTopics(["t"]));
+  await pair.failOver();
+  await back.mirror({ topics: ["t"] }, 1_000);
+  await source.world.runFor(2_000);
+  await expect(back.recover()).rejects.toThrow("in use: _schemas,u");
+});
+
+it("recovers the old primary one topic at a time", async () => {
+  const { pair, source, target, back } = await mirrored();
+  await write(source, ["lost"], "u");
+  await pair.failOver();
+  await write(target, ["new"]);
+  expect([await back.recover(["t"]), await back.recover(["u"])]).toEqual([null, ["lost"]]);
+});

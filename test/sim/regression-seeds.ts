@@ -76,6 +76,9 @@ const bugs: Readonly<Record<string, string>> = {
   "mirror-purges-10": "a copy failed again after every recovery, over a transaction without records",
   "mirror-purges-b-13": "a second process reported a copy as caught up while the first one still doubted it",
   "mirror-purges-5": "recover did not save a transaction that a failover had aborted and compaction removed",
+  "lifetime-a-16": "a classic consumer that followed a failover read its topic again from the beginning",
+  "lifetime-a-38": "Streams counted records twice after its input was restored",
+  "lifetime-s1-36": "a standby ignored a topic that had once moved to it, and that the source had recreated",
 };
 
 export const regressionSeeds: string[] = Object.keys(bugs);

@@ -100,7 +100,7 @@ function till(name: string, floor: Floor, random: SeededRandom): Application {
 function cashier(floor: Floor, random: SeededRandom): Application {
   const { ledger } = floor;
   const name = "cashier";
-  const run = async ({ env, connection, signal }: Process): Promise<void> => {
+  const runProducer = async ({ env, connection, signal }: Process): Promise<void> => {
     const timeouts = { transactionTimeoutMs: 8_000, deliveryTimeoutMs: 8_000 };
     await using producer = new ProducerClient(env, { ...connection, ...timeouts, transactionalId: name });
     for (; !signal.aborted; await sleep(env.clock, random.between(20, 600), signal)) {
@@ -124,7 +124,12 @@ function cashier(floor: Floor, random: SeededRandom): Application {
       } finally {
         ledger.end(write, outcome, places);
       }
+      if (random.chance(0.3)) return;
     }
+  };
+  // A new producer takes over now and then, and so gets a recent id.
+  const run = async (process: Process): Promise<void> => {
+    while (!process.signal.aborted) await runProducer(process);
   };
   return { name, user: name, reads: null, run };
 }

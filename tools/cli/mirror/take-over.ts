@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import type { Command } from "commander";
 import { recordLine } from "../../../base/formats/record-line.ts";
 import { onStopSignal } from "../../../base/real/stop-signals.ts";
+import { isRehearsal } from "../../../proto/mirror.ts";
 import { someOf } from "../../operations/mirror/ends.ts";
 import { failOver, planFailover } from "../../operations/mirror/failover.ts";
 import { Promotion } from "../../operations/mirror/promote.ts";
@@ -115,12 +116,12 @@ async function promote(topics: string[], flags: PromoteFlags): Promise<void> {
   });
 }
 
-function nextSteps(topics: readonly string[], isRehearsal = false): string {
+function nextSteps(topics: readonly string[], rehearses = false): string {
   const applications = topics.flatMap((name) => /^(.+)-ottla-manifest$/.exec(name)?.[1] ?? []);
   const adoptions = applications.map(
     (name) => `\nBefore you start ${name}, run: ottla streams adopt ${name} --execute`,
   );
-  const start = isRehearsal
+  const start = rehearses
     ? "Start only test clients here: `ottla mirror recover --all` will discard their records."
     : "Start the clients with this cluster's address.";
   return `${start}${adoptions.join("")}`;
@@ -136,10 +137,16 @@ async function failover(topics: string[], flags: TakeOverFlags & { rehearsal?: b
     // The last report counts even if the mirror process has gone down with the source.
     const { problems, notes } = summaryOf({
       ...plan,
+      topics: plan.topics.filter(({ mirror }) => !isRehearsal(mirror)),
       nowMs: Math.max(0, ...plan.topics.map(({ mirror }) => mirror.reportedMs)),
     });
     const warnings = names.length === 0 ? [] : [...problems, ...notes];
     if (warnings.length > 0) progress(listText("The mirror last reported", warnings));
+    const rehearsed = plan.topics.filter(({ mirror }) => isRehearsal(mirror)).map(({ name }) => name);
+    if (rehearsed.length > 0 && !flags.rehearsal)
+      progress(
+        `warning: these lack all records since their rehearsal, and keep its own: ${someOf(rehearsed)}`,
+      );
     if (executes) await failOver(target, plan, flags.rehearsal);
     if (flags.json) return printJson({ topics: plan.topics, executed: executes });
     if (names.length === 0) return;

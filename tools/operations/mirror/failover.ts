@@ -2,7 +2,7 @@
 // change per topic: the partitions' leaders abort the source's open transactions by themselves.
 import { messageOf } from "../../../base/message-of.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
-import { isCopy, isReadOnly, rehearsalMark } from "../../../proto/mirror.ts";
+import { isCopy, isReadOnly, isRehearsal, rehearsalMark, rehearsalText } from "../../../proto/mirror.ts";
 import { offsetsOf, onlineTopics, partitionsOf } from "./ends.ts";
 import {
   alterMirrors,
@@ -16,26 +16,37 @@ import { named } from "./selection.ts";
 
 const notingMs = 2_000;
 
-/** Without patterns, all copies. A topic that has moved away is included only if a pattern names it. */
+/**
+ * Without patterns, all copies, and the topics of a rehearsal, which may turn real. A topic that has moved
+ * away is included only if a pattern names it.
+ */
 export async function planFailover(calls: AdminCalls, patterns: readonly string[]): Promise<Mirrors> {
   const mirrors = await describeMirrors(calls);
   const isWanted = patterns.length === 0 ? isCopy : isReadOnly;
   return {
     ...mirrors,
-    topics: named(mirrors.topics, patterns, "mirrored").filter(({ mirror }) => isWanted(mirror)),
+    topics: named(mirrors.topics, patterns, "mirrored").filter(
+      ({ mirror }) => isWanted(mirror) || isRehearsal(mirror),
+    ),
   };
 }
 
 export async function failOver(
   calls: AdminCalls,
   { topics, nowMs }: Mirrors,
-  isRehearsal = false,
+  rehearses = false,
 ): Promise<void> {
   // A topic that was only the source of a promotion becomes an ordinary one again.
-  const copies = topics.filter(({ mirror }) => mirror.origins.length > 0);
-  const facts = { sinceMs: nowMs, problem: "", sourceEnd: isRehearsal ? rehearsalMark : -1 };
+  const copies = topics.filter(({ mirror }) => mirror.origins.length > 0 && !isRehearsal(mirror));
+  const facts = rehearses
+    ? { problem: rehearsalText, sourceEnd: rehearsalMark }
+    : { problem: "", sourceEnd: -1 };
   const changes = topics.map((one) =>
-    changeOf(one, { state: one.mirror.origins.length > 0 ? "FAILED_OVER" : "", ...facts }),
+    changeOf(one, {
+      state: one.mirror.origins.length > 0 ? "FAILED_OVER" : "",
+      sinceMs: isRehearsal(one.mirror) ? one.mirror.sinceMs : nowMs,
+      ...facts,
+    }),
   );
   // A broker that hangs must not hold up the failover.
   const noting = onlineTopics(calls, copies).then(async (online) =>

@@ -6,7 +6,7 @@
 import { messageOf } from "../../../base/message-of.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import { hasClientCode } from "../../../client/errors.ts";
-import { mirrorProblem, mirrorSettings, mirrorSilenceMs } from "../../../proto/mirror.ts";
+import { isRehearsal, mirrorProblem, mirrorSettings, mirrorSilenceMs } from "../../../proto/mirror.ts";
 import { syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
 import { Copier, isSameCopy } from "./copier.ts";
@@ -153,6 +153,7 @@ export class Mirror {
     const withAction = (action: string): SurveyedTopic[] =>
       survey.topics.filter((one) => one.action === action);
     const moved = withAction("moved")
+      .filter(({ target }) => !isRehearsal(target!.mirror))
       .map(({ name }) => name)
       .filter((name) => this.copier.topics.has(name));
     if (moved.length > 0) onMessage("info", `moved here, and now watched for late writes: ${someOf(moved)}`);

@@ -1,11 +1,10 @@
 // shell: a planned move. The topics become writable only once they hold everything that the source has, and
 // the groups' last offsets. It copies the rest itself, so it needs no mirror process, and can be repeated.
 import { messageOf } from "../../../base/message-of.ts";
-import { splitList } from "../../../base/text.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import { hasBrokerCode, hasClientCode } from "../../../client/errors.ts";
 import { topicPartitionKey } from "../../../client/topic-partition.ts";
-import { isCopy, isReadOnly, mirrorSettings } from "../../../proto/mirror.ts";
+import { isCopy, isReadOnly, isRehearsal, rehearsalText } from "../../../proto/mirror.ts";
 import type { Acl } from "../../../proto/security/acl.ts";
 import { aclNoteKey, aclsText, coversTopic, planAcls, syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
@@ -28,7 +27,7 @@ import { bySelection } from "./process-notes.ts";
 import { groupFilter, matcher, named, type Selection, schemasTopic, whyOnlyByName } from "./selection.ts";
 import { type Survey, type SurveyedTopic, surveyTopics } from "./survey.ts";
 import { failedText, mayHaveMissedTombstones } from "./topic-progress.ts";
-import { tombstoneMsOf } from "./topic-settings.ts";
+import { failoverEndsIn, tombstoneMsOf } from "./topic-settings.ts";
 import { growTopics, hasGrown, isFollowed, syncSettings } from "./topic-sync.ts";
 
 export interface PromotionOptions {
@@ -72,9 +71,10 @@ export class Promotion {
     const orphans = known.filter(({ source }) => source === undefined && options.topics.length === 0);
     for (const { name } of orphans)
       options.onMessage(`warning: ${name} is no longer at the source, and stays a read-only copy`);
-    const topics = named(known, options.topics, `mirrored from cluster ${survey.source.clusterId}`).filter(
-      (one) => one.action !== "moved" && !orphans.includes(one),
-    );
+    const chosen = named(known, options.topics, `mirrored from cluster ${survey.source.clusterId}`);
+    const rehearsed = chosen.filter(({ target }) => isRehearsal(target!.mirror)).map(({ name }) => name);
+    if (rehearsed.length > 0) throw new Error(`${someOf(rehearsed)}: ${rehearsalText}`);
+    const topics = chosen.filter((one) => one.action !== "moved" && !orphans.includes(one));
     const lost = topics.find((one) => !isFollowed(one));
     if (lost !== undefined)
       throw new Error(
@@ -204,12 +204,10 @@ export class Promotion {
   /** What a backup has taken since its failover is not part of the topic that it restores. */
   #originalEnds(ends: readonly number[]): number[] {
     const limits = this.#topics.flatMap((topic) => {
-      const values = topic.settings?.values;
-      const hasFailedOver = values?.get(mirrorSettings.state) === "FAILED_OVER";
-      const noted = splitList((hasFailedOver && values.get(mirrorSettings.ends)) || "");
+      const noted = failoverEndsIn(topic.settings);
       return partitionsOf([copiedPart(topic)]).map(({ partition }) => noted[partition]);
     });
-    return ends.map((end, at) => Number(limits[at] ?? end));
+    return ends.map((end, at) => limits[at] ?? end);
   }
 
   /** Notes at the source when the groups moved, and which of its ACLs are now the target's to revoke. */
@@ -377,7 +375,7 @@ export class Promotion {
       this.#undo = writable.map((one) => ({ ...changeOf(one, {}), expectedState: sealed.state }));
       await alterMirrors(
         source,
-        writable.map((one) => changeOf(one, sealed)),
+        writable.map((one) => changeOf(one, { ...sealed, problem: "" })),
       );
       // In a chain of mirrors, the source gets its records from yet another cluster.
       const own = all.filter(({ mirror }) => !isCopy(mirror));

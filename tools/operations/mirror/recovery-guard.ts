@@ -6,6 +6,7 @@ import { type MirrorEnds, someOf } from "./ends.ts";
 import { describeMirrors } from "./mirror-calls.ts";
 import { findDivergence, holdTopics, recoverable } from "./recover.ts";
 import { areRelated, hasTakenOver, type Survey, type SurveyedTopic, surveyTopics } from "./survey.ts";
+import { failoverEndsIn } from "./topic-settings.ts";
 import { isFollowed } from "./topic-sync.ts";
 import { hasOwnRecords, readersByTopic, topicsBeingWritten } from "./topic-use.ts";
 
@@ -92,7 +93,12 @@ async function liveTopics(
   const isContested = (one: SurveyedTopic): boolean => one.action === "conflict" && areRelated(one, all);
   const contested = wanted.filter((one) => isContested(one) && isWritable(one));
   if (contested.length === 0) return uses;
-  const taken = all.topics.filter((one) => isContested(one) || hasTakenOver(one, all) || isFollowed(one));
+  const taken = all.topics.filter(
+    (one) =>
+      isContested(one) ||
+      hasTakenOver(one, all) ||
+      (isFollowed(one) && failoverEndsIn(one.settings).length > 0),
+  );
   if (
     !(await hasOwnRecords(ends, "source", taken)) &&
     (await hasOwnRecords(ends, "target", taken.filter(isWritable)))

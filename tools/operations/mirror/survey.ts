@@ -105,8 +105,14 @@ export async function surveyTopics(
   });
   const unrelated = topics.filter(({ action }) => action === "adopt").map(({ target }) => target!);
   const sums = await offsetSums(ends.target, unrelated, "end");
+  // A topic that once moved here is outdated if the source has taken over since, and has created it again.
+  const isStandby =
+    topics.some((one) => hasTakenOver(one, { source, target })) ||
+    copies.some(({ mirror }) => mirror.origins.at(-2)?.startsWith(`${target.clusterId}:`));
+  const isOutdated = (one: SurveyedTopic): boolean =>
+    isStandby && one.action === "moved" && !areRelated(one, { source, target });
   const checked = (one: SurveyedTopic): SurveyedTopic =>
-    sums.get(one.name) ? { ...one, action: "conflict", reason: takenText(one.name) } : one;
+    sums.get(one.name) || isOutdated(one) ? { ...one, action: "conflict", reason: takenText(one.name) } : one;
   return { source, target, mirrors, topics: topics.map(checked) };
 }
 

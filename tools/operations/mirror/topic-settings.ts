@@ -48,6 +48,12 @@ export function originsIn({ values }: TopicSettings): string[] {
   return splitList(values.get(mirrorSettings.origins) ?? "");
 }
 
+/** By partition: where a topic that has failed over ended at that time. Empty for others, or if unknown. */
+export function failoverEndsIn(settings: TopicSettings | undefined): number[] {
+  if (settings?.values.get(mirrorSettings.state) !== "FAILED_OVER") return [];
+  return splitList(settings.values.get(mirrorSettings.ends) ?? "").map(Number);
+}
+
 /** How long tombstones are sure to be kept; Infinity if the topic is not compacted. */
 export function tombstoneMsOf(settings: TopicSettings | undefined): number {
   if (!settings?.values.get("cleanup.policy")?.includes("compact")) return Number.POSITIVE_INFINITY;

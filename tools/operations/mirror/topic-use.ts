@@ -20,7 +20,7 @@ import { groupsOfTopics } from "./group-sync.ts";
 import { type CursorBatch, LogCursor } from "./log-cursor.ts";
 import { groupFilter, type Selection } from "./selection.ts";
 import type { Survey, SurveyedTopic } from "./survey.ts";
-import { originsIn } from "./topic-settings.ts";
+import { failoverEndsIn, originsIn } from "./topic-settings.ts";
 
 const quietMs = 2_000;
 const partitionsAtOnce = 8;
@@ -119,8 +119,14 @@ export async function hasOwnRecords(
   const partitions = partitionsOf(await onlineTopics(other, await onlineTopics(own, shared)));
   const ownEnds = await offsetsOf(own, partitions, "end");
   const otherEnds = await offsetsOf(other, partitions, "end");
+  const copiedEnds = new Map(
+    topics.filter(({ action }) => action === "copy").map((one) => [one.name, failoverEndsIn(one.settings)]),
+  );
   const isOwn = async (at: number): Promise<boolean> => {
-    const last = await lastBatch(own, partitions[at]!, ownEnds[at]!);
+    const { topic, partition } = partitions[at]!;
+    const last = await lastBatch(own, { topic, partition }, ownEnds[at]!);
+    // A copy lacks records until it has caught up, so only those since the source's failover count.
+    if (copiedEnds.has(topic)) return (last?.end ?? 0) > (copiedEnds.get(topic)![partition] ?? Infinity);
     if (last === null || last.end > otherEnds[at]!) return last !== null;
     const twin = await new LogCursor(other, partitions[at]!, last.end - 1, otherEnds[at]!).next();
     // Retention or compaction may have removed it there.
