@@ -142,7 +142,7 @@ it("reports the target's wide ACLs, and authorizer settings that differ", async 
   expect(pair.messages.join()).toMatch(/source lacks.*User:analyst.*found is true at the source.*User:ops/);
 });
 
-it("keeps the ACLs of a source that returns with an empty disk", async () => {
+it.each(["before", "after"])("returns the ACLs to a source that is rebuilt %s the failover", async (when) => {
   const pair = await secured();
   const { source, target } = pair;
   await grant(source, "shop allow read topic:t");
@@ -151,8 +151,17 @@ it("keeps the ACLs of a source that returns with an empty disk", async () => {
   source.node(1).loseDisk();
   await restart(source);
   for (const name of ["t", "new"]) await create(source, {}, name);
-  await pair.mirror();
-  await source.world.runFor(15_000);
-  expect(await linesOf(target)).toEqual(["User:shop allow read topic:t"]);
-  expect(pair.messages.join()).toContain("the source has lost its topics");
+  const back = new TwoClusters(target, source);
+  if (when === "before") {
+    await pair.mirror();
+    await source.world.runFor(15_000);
+    expect(pair.messages.join()).toContain("the source has lost its topics");
+  }
+  await pair.failOver();
+  if (when === "before") await back.recover();
+  await back.mirrorOnce();
+  await back.promote();
+  await pair.mirrorOnce();
+  for (const cluster of [source, target])
+    expect(await linesOf(cluster)).toEqual(["User:shop allow read topic:t"]);
 });

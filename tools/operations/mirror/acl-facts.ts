@@ -59,12 +59,18 @@ export async function takenFrom(
 export async function readEchoes(
   ends: MirrorEnds,
   survey: Survey,
-): Promise<Pick<AclFacts, "echoes" | "reverse">> {
+): Promise<Pick<AclFacts, "echoes" | "reverse" | "hasLostOriginals">> {
   try {
     const { topics, notes } = await takenFrom(ends.source, survey.target.clusterId);
     const echoes = notes.filter(({ state }) => state !== noteStates.revoked).map(({ acl }) => acl);
     if (topics.some(({ mirror }) => mirror.state === "MIRRORING")) return { echoes, reverse: "running" };
-    return { echoes, reverse: topics.length + notes.length > 0 ? "ended" : "never" };
+    const hasLostOriginals =
+      topics.length > 0 &&
+      topics.every(
+        ({ name, mirror }) =>
+          !mirror.origins.some((one) => one.endsWith(`:${survey.target.topics.get(name)?.topicId}`)),
+      );
+    return { echoes, hasLostOriginals, reverse: topics.length + notes.length > 0 ? "ended" : "never" };
   } catch (error) {
     // Without this right, no ACLs are copied anyway.
     const isDenied = hasBrokerCode(error, "CLUSTER_AUTHORIZATION_FAILED");

@@ -43,6 +43,8 @@ export interface AclFacts extends ScopeFacts {
   readonly echoes: readonly Acl[];
   /** Whether the source is, or was, a mirror of the target. */
   readonly reverse: "never" | "running" | "ended";
+  /** True if the source has copied topics from the target, which has none of them any more. */
+  readonly hasLostOriginals?: boolean;
   /** Groups that the target has, or that the selection of another process spells out. */
   readonly otherGroups: readonly string[];
   /** False while some of the source's groups have no coordinator. */
@@ -206,7 +208,9 @@ class Comparison {
     );
     const wasRemoved = oneOf(removed.map(({ acl }) => acl));
     // A cluster that was rebuilt under its old id has revoked nothing, and needs all its ACLs back.
-    const isLive = this.#scope.isShared || this.#native.some((acl) => !isWildcard(acl) && isEcho(acl));
+    const isRebuilt = this.#facts.hasLostOriginals && this.#facts.selection.topics.length === 0;
+    const isLive =
+      (this.#scope.isShared && !isRebuilt) || this.#native.some((acl) => !isWildcard(acl) && isEcho(acl));
     const decidesOn: Test = (acl) =>
       reverse === "running" || this.#hasMoved || (isLive && this.#stateOf(acl) === undefined);
     return (acl) => wasRemoved(acl) || (isEcho(acl) && decidesOn(acl));

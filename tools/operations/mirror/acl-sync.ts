@@ -8,7 +8,7 @@ import type { Acl } from "../../../proto/security/acl.ts";
 import { coversName } from "../../../proto/security/acl-text.ts";
 import { aclNoteKey, aclsOf, readAuthorizer, readEchoes, readNames, takenFrom } from "./acl-facts.ts";
 import { differenceNotes, hiddenSettingNotes, settingNotes } from "./acl-notes.ts";
-import { isAllow, isDeny } from "./acl-patterns.ts";
+import { isAllow, isDeny, isWildcard, partOf } from "./acl-patterns.ts";
 import { type AclChanges, claimsOf, decideAcls, noteStates } from "./acl-rule.ts";
 import { isShared } from "./acl-scope.ts";
 import { type MirrorEnds, someOf } from "./ends.ts";
@@ -74,12 +74,15 @@ async function compareAcls(
   const isHeld = changes.remove.length > 0 && hasLostTopics(survey);
   if (isHeld)
     reasons.push(
-      "the source has lost its topics, so the ACLs that it lacks are kept here until you fail " +
-        `over, or recover or delete those copies: ${aclsText(changes.remove)}`,
+      "the source has lost its topics, so the ACLs that it lacks are kept here. Remove any that " +
+        `it has really revoked: ${aclsText(changes.remove)}`,
     );
+  // Without their notes, they are this cluster's own, and return to a rebuilt source on the way back.
+  const isRebuilt =
+    isHeld && !notes.map(({ acl }) => acl).some(partOf(there.filter((acl) => !isWildcard(acl))));
   return {
     ...changes,
-    ...(isHeld && { remove: [], forget: [] }),
+    ...(isHeld && { remove: [], forget: isRebuilt ? changes.forget : [] }),
     hints: hiddenSettingNotes(settings),
     notes: [...differenceNotes(differences), ...reasons, ...settingNotes(...settings)],
     clusterPrincipals: [...new Set(onCluster.map(({ principal }) => principal))],

@@ -42,6 +42,10 @@ export async function beginRecovery(ends: MirrorEnds, options: RecoveryOptions):
   const present = wanted.filter(({ action }) => action !== "deleted");
   const isAll = options.topics.length === 0;
   const uses = await liveTopics(ends, all, present, isAll);
+  const remedy =
+    uses.size > 0
+      ? "Check whether you have swapped --from and --bootstrap"
+      : "If this cluster is to be the standby, stop its clients";
   const rest = present.filter(({ name }) => !uses.has(name));
   const clients = await clientsOf(ends, { ...all, topics: rest }, options);
   // Where some applications run, others may be idle for the moment.
@@ -55,9 +59,15 @@ export async function beginRecovery(ends: MirrorEnds, options: RecoveryOptions):
   const left = force ? [] : wanted.filter(({ name }) => uses.has(name));
   if (left.length > 0)
     onMessage(
-      "Those topics are left alone. Stop their clients here. If their records here are not needed, as " +
-        "after a rehearsal, add --force: that makes them read-only, and empties those that have diverged",
+      `Those topics are left alone. ${remedy}. ` +
+        `--force would make them read-only at ${ends.target.settings.bootstrap}, and empty those that ` +
+        "have diverged",
     );
+  const undone = wanted
+    .filter((one) => !isAll && one.action === "moved" && !left.includes(one))
+    .map(({ name }) => name);
+  if (undone.length > 0)
+    onMessage(`warning: this cluster gives up what it has had since it took over: ${someOf(undone)}`);
   const survey = { ...all, topics: wanted.filter((one) => !left.includes(one)) };
   if (executes) await holdTopics(ends, survey.topics, survey);
   // Topics that have really failed over are not what --all was meant for.
