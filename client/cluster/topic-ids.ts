@@ -48,9 +48,9 @@ export class TopicIds {
     return await poll;
   }
 
-  /** Whether the response has another id than the cache for some topic. */
+  /** Whether the response has another id than the cache for some topic, or one that was replaced. */
   isDisputed({ topics }: MetadataResponse): boolean {
-    return topics.some((row) => this.#conflictingIdOf(row) !== null);
+    return topics.some((row) => this.#conflictingIdOf(row) !== null || this.#replaced.has(row.topicId));
   }
 
   /** The response without topics whose change of id the other brokers do not confirm. Never rejects. */
@@ -58,6 +58,8 @@ export class TopicIds {
     const verdicts = await Promise.all(
       response.topics.map(async (row) => {
         const known = this.#conflictingIdOf(row);
+        if (known === null && this.#replaced.has(row.topicId))
+          await this.#reconsider(row.name!, row.topicId, response.brokers);
         if (known === null) return true;
         if (!(await this.isGone(row.name!, known, response.brokers))) return false;
         this.#replaced.delete(row.topicId);
@@ -73,10 +75,20 @@ export class TopicIds {
     return errorCode === ErrorCode.NONE && areDifferentTopics(known, topicId) ? known! : null;
   }
 
-  async #poll(name: string, topicId: Uuid, brokers: Brokers): Promise<boolean> {
-    const ids = await Promise.all(
+  /** A replaced topic returns when the client follows a failover, and later the way back. */
+  async #reconsider(name: string, topicId: Uuid, brokers: Brokers): Promise<void> {
+    const ids = (await this.#idsAt(brokers, name)).filter((id) => id !== undefined);
+    if (2 * ids.length > brokers.length && ids.every((id) => id === topicId)) this.#replaced.delete(topicId);
+  }
+
+  #idsAt(brokers: Brokers, name: string): Promise<(Uuid | null | undefined)[]> {
+    return Promise.all(
       brokers.map((broker) => withTimeout(this.#clock, responseTimeoutMs, this.#idAt(broker, name))),
     );
+  }
+
+  async #poll(name: string, topicId: Uuid, brokers: Brokers): Promise<boolean> {
+    const ids = await this.#idsAt(brokers, name);
     const others = ids.filter((id) => id !== undefined && id !== topicId);
     const isHeld = ids.includes(topicId);
     const isMajority = 2 * others.length > brokers.length;

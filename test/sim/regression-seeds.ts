@@ -78,6 +78,7 @@ const bugs: Readonly<Record<string, string>> = {
   "mirror-purges-5": "recover did not save a transaction that a failover had aborted and compaction removed",
   "lifetime-a-16": "a classic consumer that followed a failover read its topic again from the beginning",
   "lifetime-a-38": "Streams counted records twice after its input was restored",
+  "lifetime-d-32": "a consumer that followed a failover and the way back dropped all its commits",
   "lifetime-s1-36": "a standby ignored a topic that had once moved to it, and that the source had recreated",
 };
 
