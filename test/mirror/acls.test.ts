@@ -165,3 +165,21 @@ it.each(["before", "after"])("returns the ACLs to a source that is rebuilt %s th
   for (const cluster of [source, target])
     expect(await linesOf(cluster)).toEqual(["User:shop allow read topic:t"]);
 });
+
+it("takes no ACL from a live cluster whose backup is its former home", async () => {
+  const pair = await secured();
+  const { source: backup, target: live } = pair;
+  const toBackup = new TwoClusters(live, backup);
+  await create(backup, {}, "u");
+  await grant(backup, "guest deny read topic:t");
+  await pair.mirrorOnce();
+  await pair.promote();
+  await pair.run(live.admin.deleteAcls(await pair.run(live.admin.describeAcls())));
+  await toBackup.mirrorOnce();
+  await grant(live, "guest deny read topic:t");
+  await pair.run(live.admin.deleteTopics(["t"]));
+  await toBackup.failOver();
+  await pair.mirror({ topics: ["t"] });
+  await pair.caughtUp();
+  expect(await linesOf(live)).toEqual(["User:guest deny read topic:t"]);
+});

@@ -7,7 +7,7 @@ import { whyNotCopied } from "../../../services/config/topic-settings.ts";
 import { connectEnd, type MirrorEnds } from "../../../tools/operations/mirror/ends.ts";
 import { failOver, planFailover } from "../../../tools/operations/mirror/failover.ts";
 import { Mirror } from "../../../tools/operations/mirror/mirror.ts";
-import { planMirror } from "../../../tools/operations/mirror/plan.ts";
+import { type MirrorPlan, planMirror } from "../../../tools/operations/mirror/plan.ts";
 import { Promotion } from "../../../tools/operations/mirror/promote.ts";
 import { recoverTopic, type SaveRecords } from "../../../tools/operations/mirror/recover.ts";
 import { beginRecovery } from "../../../tools/operations/mirror/recovery-guard.ts";
@@ -60,11 +60,14 @@ export class MirrorLink {
     });
   }
 
+  /** Conflicts come first, because resolving them changes the rest of the plan. */
   async plan(): Promise<void> {
-    const { differences, leftBehind, conflicts } = await this.#command("plan", (ends) =>
-      planMirror(ends, this.#selection),
-    );
-    for (const text of [...differences, ...leftBehind, ...conflicts]) await follow(this.#context, text);
+    const plan = (): Promise<MirrorPlan> =>
+      this.#command("plan", (ends) => planMirror(ends, this.#selection));
+    const first = await plan();
+    for (const text of first.conflicts) await follow(this.#context, text);
+    const { differences, leftBehind } = first.conflicts.length === 0 ? first : await plan();
+    for (const text of [...differences, ...leftBehind]) await follow(this.#context, text);
   }
 
   async start(): Promise<void> {

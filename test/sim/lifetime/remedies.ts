@@ -118,8 +118,8 @@ const remedies: readonly Remedy[] = [
   ],
 ];
 
-/** The operator has granted these rights in advance, and keeps the metadata from before a recovery. */
-const done = /^the rights of [^ ]+ [^ ]+ on the cluster itself|__cluster_metadata-0.*`ottla log dump`/;
+/** The operator has granted these rights in advance, and keeps the folders that were set aside. */
+const done = /^the rights of [^ ]+ [^ ]+ on the cluster itself|-aside, .*`ottla log dump`/;
 
 /** Returns whether the text had a remedy. If that fails, its own message is followed. */
 export async function follow(context: RemedyContext, text: string, depth = 0): Promise<boolean> {

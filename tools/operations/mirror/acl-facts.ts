@@ -59,7 +59,7 @@ export async function takenFrom(
 export async function readEchoes(
   ends: MirrorEnds,
   survey: Survey,
-): Promise<Pick<AclFacts, "echoes" | "reverse" | "hasLostOriginals">> {
+): Promise<Pick<AclFacts, "echoes" | "reverse" | "hasLostOriginals" | "failedOver">> {
   try {
     const { topics, notes } = await takenFrom(ends.source, survey.target.clusterId);
     const echoes = notes.filter(({ state }) => state !== noteStates.revoked).map(({ acl }) => acl);
@@ -70,7 +70,13 @@ export async function readEchoes(
         ({ name, mirror }) =>
           !mirror.origins.some((one) => one.endsWith(`:${survey.target.topics.get(name)?.topicId}`)),
       );
-    return { echoes, hasLostOriginals, reverse: topics.length + notes.length > 0 ? "ended" : "never" };
+    const failedOver = topics.flatMap(({ name, mirror }) => (mirror.state === "FAILED_OVER" ? name : []));
+    return {
+      echoes,
+      hasLostOriginals,
+      failedOver,
+      reverse: topics.length + notes.length > 0 ? "ended" : "never",
+    };
   } catch (error) {
     // Without this right, no ACLs are copied anyway.
     const isDenied = hasBrokerCode(error, "CLUSTER_AUTHORIZATION_FAILED");

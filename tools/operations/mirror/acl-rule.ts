@@ -45,6 +45,8 @@ export interface AclFacts extends ScopeFacts {
   readonly reverse: "never" | "running" | "ended";
   /** True if the source has copied topics from the target, which has none of them any more. */
   readonly hasLostOriginals?: boolean;
+  /** The source's copies of the target's topics that have failed over. */
+  readonly failedOver?: readonly string[];
   /** Groups that the target has, or that the selection of another process spells out. */
   readonly otherGroups: readonly string[];
   /** False while some of the source's groups have no coordinator. */
@@ -104,6 +106,8 @@ class Comparison {
   readonly #isAtSource: Test;
   readonly #opponentsAtSource: (acl: Acl) => Acl[];
   readonly #hasMoved: boolean;
+  /** Topics that have moved here are writable at the source too, so that may be an outdated backup. */
+  readonly #mayBeBackup: boolean;
   /** After a switch in either direction, the target's applications may depend on ACLs with notes. */
   readonly #hasSwitched: boolean;
 
@@ -116,6 +120,7 @@ class Comparison {
     this.#isAtSource = partOf(facts.there);
     this.#opponentsAtSource = opponentsIn(facts.there);
     this.#hasMoved = facts.moved.length > 0;
+    this.#mayBeBackup = !new Set(facts.failedOver).isDisjointFrom(new Set(facts.moved));
     this.#hasSwitched = this.#hasMoved || facts.reverse !== "never";
   }
 
@@ -140,6 +145,7 @@ class Comparison {
     const lacking = selected.filter((acl) => !isCovered(acl) && !isRevokedHere(acl) && !isTooMany(acl));
     const isWithheld: Test = (acl) => scope.contains(acl) || scope.isOwn(acl);
     const wanted = after.filter((acl) => scope.concerns(acl) && this.#isAtSource(acl));
+    const outlived = copies.filter((acl) => !this.#isAtSource(acl));
     const isObsolete: Test = (acl) => isRemoved(acl) || !this.#isAtSource(acl);
     return {
       wanted,
@@ -153,8 +159,10 @@ class Comparison {
         tooWide: (this.#facts.reverse === "never" ? copies : []).filter(
           (acl) => scope.reachesOwn(acl) || (scope.concerns(acl) && !scope.selects(acl)),
         ),
-        kept: copies.filter((acl) => !this.#isAtSource(acl)),
-        local: scope.localAcls.filter((acl) => scope.concerns(acl) && !scope.isOwn(acl)),
+        kept: this.#mayBeBackup ? [] : outlived,
+        local: [...scope.localAcls, ...(this.#mayBeBackup ? outlived : [])].filter(
+          (acl) => scope.concerns(acl) && !scope.isOwn(acl),
+        ),
         narrowed: lacking.filter((acl) => !isWithheld(acl)),
         withheld: lacking.filter(isWithheld),
         tooMany,
@@ -181,6 +189,7 @@ class Comparison {
     const others = new Set(this.#facts.otherGroups);
     const isRevoked: Test = (acl) =>
       !this.#isAtSource(acl) &&
+      !this.#mayBeBackup &&
       !this.#mayBeInUse(acl) &&
       !(this.#hasSwitched && isDeny(acl) && scope.reachesOwn(acl));
     // An ACL was narrowed to a group that is gone. What release 0.5 copied too widely is only reported.
