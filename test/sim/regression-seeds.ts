@@ -79,6 +79,7 @@ const bugs: Readonly<Record<string, string>> = {
   "lifetime-a-16": "a classic consumer that followed a failover read its topic again from the beginning",
   "lifetime-a-38": "Streams counted records twice after its input was restored",
   "lifetime-d-32": "a consumer that followed a failover and the way back dropped all its commits",
+  "lifetime-e-31": "recover took the markers of expiring transactions for producers",
   "lifetime-s1-36": "a standby ignored a topic that had once moved to it, and that the source had recreated",
 };
 

@@ -76,7 +76,7 @@ describe("transactions", () => {
     });
 
     const producers = linesOf(await ottla(["transactions", "producers", topic]));
-    expect(producers[0]).toMatch(/^topic +partition {2}producer {2}epoch {2}idle for {2}open from$/);
+    expect(producers[0]).toMatch(/^topic +partition +producer {2}epoch {2}idle for {2}open from$/);
     expect(producers.filter((line) => / 1$/.test(line))).toHaveLength(1);
 
     expect(await valuesIn(topic, "read_committed", "--stable-only")).toEqual(["plain"]);

@@ -129,7 +129,7 @@ async function clientsOf(
   const { clock } = ends.env;
   const writable = survey.topics.filter(isWritable).map(({ target }) => target!);
   const first = await topicsBeingWritten(ends, writable);
-  // One more marker is no sign of a producer: the transactions from before an outage time out.
+  // A cluster that has just returned may still be committing its last records.
   const written = first.length === 0 ? [] : await topicsBeingWritten(ends, writable);
   const uses: Uses = new Map(written.map((name) => [name, "producers are writing"]));
   let readers = await readersByTopic(

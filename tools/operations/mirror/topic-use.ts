@@ -7,15 +7,7 @@ import { listGroups, tryDescribeGroups } from "../../../client/admin/group-calls
 import type { TopicPartition } from "../../../client/topic-partition.ts";
 import { fingerprintOf, maybeSameBatch } from "../../../proto/batch/fingerprint.ts";
 import { batch } from "../../../proto/batch/header.ts";
-import {
-  type ListedTopic,
-  type MirrorEnds,
-  offsetSums,
-  offsetsOf,
-  onlineTopics,
-  partitionsOf,
-  someOf,
-} from "./ends.ts";
+import { type ListedTopic, type MirrorEnds, offsetsOf, onlineTopics, partitionsOf, someOf } from "./ends.ts";
 import { groupsOfTopics } from "./group-sync.ts";
 import { type CursorBatch, LogCursor } from "./log-cursor.ts";
 import { groupFilter, type Selection } from "./selection.ts";
@@ -89,16 +81,23 @@ export async function awaitedRestores(
   return texts;
 }
 
-/** Watches the topics for a moment, and returns the names of those that grow. */
+/** Watches the topics for a moment, and returns the names of those that get records. */
 export async function topicsBeingWritten(
   { env, target }: MirrorEnds,
   topics: readonly ListedTopic[],
 ): Promise<string[]> {
   if (topics.length === 0) return [];
-  const before = await offsetSums(target, topics, "end");
+  const partitions = partitionsOf(topics);
+  const before = await offsetsOf(target, partitions, "end");
   await sleep(env.clock, quietMs);
-  const after = await offsetSums(target, topics, "end");
-  return topics.map(({ name }) => name).filter((name) => after.get(name) !== before.get(name));
+  const after = await offsetsOf(target, partitions, "end");
+  const written = new Set<string>();
+  for (const [at, one] of partitions.entries()) {
+    if (after[at] === before[at] || written.has(one.topic)) continue;
+    // A marker is no sign of a producer: the transactions from before an outage time out.
+    if (((await lastBatch(target, one, after[at]!))?.end ?? 0) > before[at]!) written.add(one.topic);
+  }
+  return [...written];
 }
 
 /**
