@@ -1,7 +1,7 @@
 // test: what the shop of a lifetime run does, and the roles that the manual gives its users for that.
 //
-//   tills ---> orders ---> billing (a group)        cashier ==> payments ---> billing
-//                     ---> stats (Streams) ==> totals       ==> jobs -------> mailer (a queue)
+//   tills ---> orders ---> billing (a group)        cashier, refunds ==> payments ---> billing
+//                     ---> stats (Streams) ==> totals                ==> jobs -------> mailer (a queue)
 import type { ClientEnv } from "../../../base/ports/env.ts";
 import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import { sleep } from "../../../base/with-timeout.ts";
@@ -27,6 +27,7 @@ export const shopTopics = [
 export const shopRoles: Readonly<Record<string, string>> = {
   till: "producer:orders",
   cashier: "producer:payments,topic=jobs,transactional-id=cashier",
+  refunds: "producer:payments,topic=jobs,transactional-id=refunds",
   billing: "consumer:orders,topic=payments",
   mailer: "worker:jobs",
   stats: "streams-app:stats,in=orders,out=totals",
@@ -65,7 +66,9 @@ export function applications(floor: Floor, random: SeededRandom): Application[] 
   const groupProtocol = random.pick(["classic", "consumer"] as const);
   return [
     ...["till-1", "till-2", "till-3"].map((name) => till(name, floor, random.fork(name))),
-    cashier(floor, random.fork("cashier")),
+    payer("cashier", floor, random.fork("cashier"), { openMs: [0, 700], renewal: 0.1 }),
+    // Each refund has a new producer, and stays open while the leaders do their periodic work.
+    payer("refunds", floor, random.fork("refunds"), { openMs: [1_000, 1_100], renewal: 1 }),
     ...["orders", "payments"].map((reads) => billing(reads, floor, groupProtocol)),
     mailer(floor),
     stats(),
@@ -97,9 +100,15 @@ function till(name: string, floor: Floor, random: SeededRandom): Application {
   return { name, user: "till", reads: null, run };
 }
 
-function cashier(floor: Floor, random: SeededRandom): Application {
+interface Habits {
+  /** The shortest and the longest time for which a transaction stays open. */
+  readonly openMs: readonly [number, number];
+  /** The chance that a new producer takes over after a transaction. */
+  readonly renewal: number;
+}
+
+function payer(name: string, floor: Floor, random: SeededRandom, habits: Habits): Application {
   const { ledger } = floor;
-  const name = "cashier";
   const runProducer = async ({ env, connection, signal }: Process): Promise<void> => {
     const timeouts = { transactionTimeoutMs: 8_000, deliveryTimeoutMs: 8_000 };
     await using producer = new ProducerClient(env, { ...connection, ...timeouts, transactionalId: name });
@@ -114,7 +123,7 @@ function cashier(floor: Floor, random: SeededRandom): Application {
           const { partition, offset } = await transaction.send({ topic, value: write.value });
           places.push(`${partition}@${offset}`);
         }
-        await sleep(env.clock, random.between(0, 700));
+        await sleep(env.clock, random.between(...habits.openMs));
         if (random.chance(0.2)) await transaction.abort();
         else {
           outcome = "unknown";
@@ -124,10 +133,9 @@ function cashier(floor: Floor, random: SeededRandom): Application {
       } finally {
         ledger.end(write, outcome, places);
       }
-      if (random.chance(0.3)) return;
+      if (random.chance(habits.renewal)) return;
     }
   };
-  // A new producer takes over now and then, and so gets a recent id.
   const run = async (process: Process): Promise<void> => {
     while (!process.signal.aborted) await runProducer(process);
   };

@@ -26,7 +26,8 @@ export async function audit(operator: Operator): Promise<void> {
     );
   };
   const writers = shop.applications.filter(({ reads }) => reads === null).map(({ name }) => name);
-  await until(() => writers.filter((name) => ledger.acknowledgedSince(name, sinceMs) < customers.length));
+  const due = (name: string): number => (name === "refunds" ? 1 : customers.length);
+  await until(() => writers.filter((name) => ledger.acknowledgedSince(name, sinceMs) < due(name)));
   shop.isOpen = false;
   await until(() => ledger.pending.map(({ value }) => value));
   await site.admin(async (admin) => {

@@ -85,7 +85,7 @@ const remedies: readonly Remedy[] = [
   [
     "end transactions",
     /has an open transaction\. End it/,
-    ({ shop }) => shop.stop(({ user }) => user === "cashier"),
+    ({ shop }) => shop.stop(({ user }) => user === "cashier" || user === "refunds"),
   ],
   [
     "group delete-offsets",
