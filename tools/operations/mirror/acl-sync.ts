@@ -16,8 +16,6 @@ import { alterMirrors } from "./mirror-calls.ts";
 import type { Selection } from "./selection.ts";
 import type { Survey } from "./survey.ts";
 
-export { aclNoteKey };
-
 export interface AclPlan extends Omit<AclChanges, "differences"> {
   /** How rights differ afterwards, and what to do about it. */
   readonly notes: readonly string[];
