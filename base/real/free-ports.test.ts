@@ -1,8 +1,8 @@
 // test: finding free ports.
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { expect, it } from "vitest";
-import { freePort, portsInUse } from "./free-ports.ts";
+import { expect, it, vi } from "vitest";
+import { freeFirstPort, freePort, portsInUse } from "./free-ports.ts";
 
 it("returns distinct ports, and reports one as in use once a server listens on it", async () => {
   const ports = await Promise.all([freePort(), freePort(), freePort()]);
@@ -10,4 +10,10 @@ it("returns distinct ports, and reports one as in use once a server listens on i
   await using server = createServer().listen(ports[1], "127.0.0.1");
   await once(server, "listening");
   expect(await portsInUse("127.0.0.1", ports)).toEqual([ports[1]]);
+});
+
+it("does not hand out the ports of a broker that has yet to start", async () => {
+  const first = await freeFirstPort("127.0.0.1", 1);
+  using _ = vi.spyOn(Math, "random").mockReturnValueOnce((first + 5 - 20_000) / 12_700);
+  expect(await freeFirstPort("127.0.0.1", 1)).not.toBe(first);
 });

@@ -1,4 +1,5 @@
 // adapter: checks and finds free TCP ports, for servers that must know their port before they start.
+import { createSocket } from "node:dgram";
 import { createServer } from "node:net";
 
 /**
@@ -32,4 +33,39 @@ export async function freePort(host = "127.0.0.1"): Promise<number> {
     if (await isPortFree(host, port)) return port;
   }
   throw new Error(`found no free port from ${range.first} to ${range.first + range.size - 1} on ${host}`);
+}
+
+/**
+ * Outgoing connections use ports from here on (ip_local_port_range of Linux), so these can be taken at any
+ * time.
+ */
+const ephemeralFrom = 32_768;
+
+const claimMs = 300_000;
+
+/**
+ * A broker's ports look free while it starts or restarts. So whoever picks them binds the UDP port of the
+ * same number for a while. False if another caller has done so.
+ */
+function claim(port: number): Promise<boolean> {
+  const socket = createSocket("udp4").unref();
+  return new Promise((resolve) => {
+    socket.once("error", ({ code }: NodeJS.ErrnoException) => resolve(code !== "EADDRINUSE"));
+    socket.bind({ address: "127.0.0.1", port, exclusive: true }, () => resolve(true));
+    setTimeout(() => socket.close(), claimMs).unref();
+  });
+}
+
+/** Claims a block of ten free ports for each broker, and returns the first port. */
+export async function freeFirstPort(host: string, brokers: number): Promise<number> {
+  for (let attempt = 0; attempt < 200; attempt++) {
+    const first = 20_000 + 10 * Math.floor(Math.random() * 1_270);
+    if (first + 10 * brokers > ephemeralFrom) continue;
+    const wanted = Array.from({ length: 10 * brokers }, (_, i) => first + i);
+    const blocks = wanted.filter((port) => port % 10 === 0);
+    // The claim comes first, because checking a port briefly takes it from a server that is about to bind it.
+    if (!(await Promise.all(blocks.map(claim))).every(Boolean)) continue;
+    if ((await portsInUse(host, wanted)).length === 0) return first;
+  }
+  throw new Error(`no ${10 * brokers} free ports found between 20000 and ${ephemeralFrom} on ${host}`);
 }

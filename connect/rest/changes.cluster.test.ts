@@ -1,8 +1,8 @@
 // test: of concurrent changes of a connector, each takes effect or is refused.
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { TestWorker } from "../../test/connect/test-worker.ts";
 import { Cluster } from "../../testing/index.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { source, text } from "../index.ts";
 import { configRecords } from "../state/config-state.ts";
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { packageFolders } from "./packages.ts";
 import { env, interruption, run } from "./programs.ts";
 

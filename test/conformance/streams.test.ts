@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import {
   Admin,
   Consumer,
@@ -24,7 +25,6 @@ import {
   tumbling,
   type Windowed,
 } from "../../streams/index.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { type ClusterKind, describeOnClusters } from "./cluster-kinds.ts";
 
 const withinMs = 60_000;

@@ -1,12 +1,12 @@
 // test: `ottla console` as a process: its flags, HTTPS, and which login goes where.
 import { join, relative } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { fetchWith } from "../../base/real/http-client.ts";
 import { basicAuthorization } from "../../base/text.ts";
 import { Admin } from "../../client/index.ts";
 import { roleAcls } from "../../proto/security/roles.ts";
 import { readCluster } from "../../tools/cli/launch/cluster-folder.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { httpAccessOf } from "../../tools/cli/options/http-access.ts";
 import { readCommandConfig } from "../../tools/cli/options/security-flags.ts";
 import { tokenHeader } from "../../tools/console/server/guard.ts";

@@ -1,7 +1,7 @@
 // test: `ottla dev` in a process of its own, and a client for the API of the console that it starts.
 import { hc } from "hono/client";
 import { expect } from "vitest";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import type { Api } from "../../tools/console/server/api.ts";
 import { tokenHeader } from "../../tools/console/server/guard.ts";
 import { type RunningCommand, runCommand } from "../process/command.ts";

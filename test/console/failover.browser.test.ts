@@ -1,9 +1,9 @@
 // test: the Failover page on real processes: kill the controller, see the incident, start it, and pause.
 import { expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Cluster } from "../../testing/index.ts";
 import { signalBroker } from "../../tools/cli/launch/cluster-folder.ts";
 import { DevCluster } from "../../tools/cli/launch/dev-cluster.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { ottla, runCommand } from "../process/command.ts";

@@ -6,7 +6,7 @@ import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { compileCache } from "./tools.ts";
 

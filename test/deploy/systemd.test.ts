@@ -5,9 +5,9 @@ import { chmodSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { resolveConfig } from "../../services/config/node-config.ts";
 import { allSettings, environmentName } from "../../services/config/values.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { ConfinedNode, whyNotConfined } from "./confined-node.ts";

@@ -1,8 +1,8 @@
 // test: gives a page of the manual a project, a cluster and free ports, and follows it.
 import type { TestContext } from "vitest";
-import { freePort } from "../../base/real/free-ports.ts";
+import { freeFirstPort, freePort } from "../../base/real/free-ports.ts";
 import { Cluster } from "../../testing/index.ts";
-import { freeFirstPort, portsOf } from "../../tools/cli/launch/ports.ts";
+import { portsOf } from "../../tools/cli/launch/ports.ts";
 import { InstalledProject, type PackageFolder } from "../package/installed-project.ts";
 import { PageRunner } from "./page-runner.ts";
 import { blocksOf, isRun, type Page } from "./pages.ts";

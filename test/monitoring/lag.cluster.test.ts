@@ -1,8 +1,8 @@
 // test: the lag metrics of real brokers that have no replica of most partitions.
 import { expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Admin, Producer } from "../../client/index.ts";
 import { DevCluster } from "../../tools/cli/launch/dev-cluster.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { createTopic, type RunningCluster, runCluster, temporaryFolder } from "../process/running-cluster.ts";
 import { earlierRelease, isInHistory } from "../upgrade/earlier-release.ts";

@@ -1,10 +1,10 @@
 // test: the peer port of the active controller swallows everything, with real processes and gRPC: connections
 // stay open, and new ones are never answered. Its own connections work. handover.test.ts has the other cases.
 import { expect, it } from "vitest";
-import { freePort } from "../../base/real/free-ports.ts";
+import { freeFirstPort, freePort } from "../../base/real/free-ports.ts";
 import { Admin, Producer } from "../../client/index.ts";
 import { DevCluster } from "../../tools/cli/launch/dev-cluster.ts";
-import { freeFirstPort, portsOf } from "../../tools/cli/launch/ports.ts";
+import { portsOf } from "../../tools/cli/launch/ports.ts";
 import { OneWayProxy } from "../../tools/cli/launch/proxied-cluster.ts";
 import { inSync, temporaryFolder } from "../process/running-cluster.ts";
 import { until } from "../support/until.ts";

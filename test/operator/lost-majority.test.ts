@@ -2,9 +2,9 @@
 import { readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Consumer, Producer, string, topic } from "../../client/index.ts";
 import { DevCluster } from "../../tools/cli/launch/dev-cluster.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { ottla } from "../process/command.ts";
 import { allInSync, runCluster, temporaryFolder } from "../process/running-cluster.ts";
 import { until } from "../support/until.ts";

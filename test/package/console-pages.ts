@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { expect } from "vitest";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { tokenHeader } from "../../tools/console/server/guard.ts";
 
 const patiently = { timeout: 90_000, interval: 300 };

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { describe, expect, it } from "vitest";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { ottla } from "./command.ts";
 import { runCluster } from "./running-cluster.ts";
 

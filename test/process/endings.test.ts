@@ -7,9 +7,9 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { isProcessAlive } from "../../tools/cli/launch/broker-process.ts";
 import { readCluster } from "../../tools/cli/launch/cluster-folder.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { until } from "../support/until.ts";
 import { temporaryFolder } from "./running-cluster.ts";
 

@@ -3,8 +3,9 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Admin, Producer } from "../../client/index.ts";
-import { freeFirstPort, portsOf } from "../../tools/cli/launch/ports.ts";
+import { portsOf } from "../../tools/cli/launch/ports.ts";
 import { describedTopics, throttle, throttleOf } from "../../tools/operations/balance/reassignment.ts";
 import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";
 import { until } from "../support/until.ts";

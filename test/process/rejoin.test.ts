@@ -1,10 +1,11 @@
 // test: `ottla broker join` with a folder that already belongs to a cluster.
 import { rmSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Admin } from "../../client/index.ts";
 import { joinedClusterId } from "../../services/format.ts";
 import { Cluster } from "../../testing/index.ts";
-import { freeFirstPort, portsOf } from "../../tools/cli/launch/ports.ts";
+import { portsOf } from "../../tools/cli/launch/ports.ts";
 import { until } from "../support/until.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";
 import { temporaryFolder } from "./running-cluster.ts";

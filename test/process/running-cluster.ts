@@ -4,9 +4,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Admin } from "../../client/index.ts";
 import { DevCluster, type DevClusterOptions } from "../../tools/cli/launch/dev-cluster.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { type OneWayProxy, startProxiedCluster } from "../../tools/cli/launch/proxied-cluster.ts";
 import { until } from "../support/until.ts";
 

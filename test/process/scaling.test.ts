@@ -3,9 +3,9 @@
 
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import type { Admin } from "../../client/index.ts";
 import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";
 import { until } from "../support/until.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";

@@ -3,11 +3,10 @@
 
 import { readFileSync } from "node:fs";
 import { expect, it, vi } from "vitest";
-import { freePort } from "../../base/real/free-ports.ts";
+import { freeFirstPort, freePort } from "../../base/real/free-ports.ts";
 import { pause } from "../../base/real/pause.ts";
 import { Admin } from "../../client/index.ts";
 import { DevCluster } from "../../tools/cli/launch/dev-cluster.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { adminPassword, startSecuredNode } from "../security/secured-node.ts";
 import { basic, call, type HttpResult, schemaNamed } from "./registry-calls.ts";
 

@@ -2,6 +2,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { realClientEnv } from "../../base/real/client-env.ts";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { string, topic } from "../../client/index.ts";
 import { ProtobufSchema } from "../../registry/formats/protobuf/protobuf-schema.ts";
 import { avro, jsonSchema, protobuf, registered } from "../../registry/index.ts";
@@ -9,7 +10,6 @@ import { Streams, type StreamsOptions, type Table } from "../../streams/index.ts
 import { queryDeps } from "../../streams/runtime/query-deps.ts";
 import { readStreamsOptions } from "../../streams/runtime/run-options.ts";
 import { RunningStreams } from "../../streams/runtime/running-streams.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { Fixture, pollOptions } from "../streams/cluster/runtime-fixture.ts";
 import { memoryDisks } from "../support/memory-state-disks.ts";
 import { protoText } from "./proto-files.ts";

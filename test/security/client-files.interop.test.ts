@@ -1,9 +1,9 @@
 // test: kcat and Kafka's tools log in with the files that `dev --secure` and `security init` write.
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Admin } from "../../client/index.ts";
 import { DevCluster } from "../../tools/cli/launch/dev-cluster.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { javaClient } from "../conformance/clients/java-client.ts";
 import { kcat } from "../conformance/clients/kcat-client.ts";
 import { runToEnd } from "../deploy/chart.ts";

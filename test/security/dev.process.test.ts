@@ -2,8 +2,8 @@
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Admin, Producer } from "../../client/index.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { ottla, ottlaJson, type RunningCommand, runCommand } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 

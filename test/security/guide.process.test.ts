@@ -2,10 +2,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { freePort } from "../../base/real/free-ports.ts";
+import { freeFirstPort, freePort } from "../../base/real/free-ports.ts";
 import { Admin } from "../../client/index.ts";
 import { DevCluster, type DevClusterOptions } from "../../tools/cli/launch/dev-cluster.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { ottla } from "../process/command.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 

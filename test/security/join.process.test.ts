@@ -1,7 +1,7 @@
 // test: `ottla broker join` does not add an open broker to a secured cluster whose nodes talk in plain text.
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Admin } from "../../client/index.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { runCommand } from "../process/command.ts";
 import { adminPassword, type SecuredNode, startSecuredNode } from "./secured-node.ts";
 

@@ -4,9 +4,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { createAuthority, issueCertificate } from "../../base/real/tls/authority.ts";
 import { Admin } from "../../client/index.ts";
-import { freeFirstPort, portsOf } from "../../tools/cli/launch/ports.ts";
+import { portsOf } from "../../tools/cli/launch/ports.ts";
 import { runCluster, temporaryFolder } from "../process/running-cluster.ts";
 import { plainModule } from "./login-fixture.ts";
 

@@ -6,10 +6,11 @@ import { copyFileSync, cpSync, readFileSync, renameSync, writeFileSync } from "n
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, it } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { issueCertificate } from "../../base/real/tls/authority.ts";
 import { Admin } from "../../client/index.ts";
 import { DevCluster } from "../../tools/cli/launch/dev-cluster.ts";
-import { freeFirstPort, portsOf } from "../../tools/cli/launch/ports.ts";
+import { portsOf } from "../../tools/cli/launch/ports.ts";
 import { nodeSettings } from "../../tools/cli/security/init/file-texts.ts";
 import { EverythingAtWork, fewPartitions, rolesOfWork } from "../operator/everything-at-work.ts";
 import { ottla, ottlaJson } from "../process/command.ts";

@@ -2,8 +2,8 @@
 // an HTTP port with TLS and a token. Only the user `admin` has any rights at first.
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { vi } from "vitest";
+import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Admin } from "../../client/index.ts";
-import { freeFirstPort } from "../../tools/cli/launch/ports.ts";
 import { runCommand } from "../process/command.ts";
 import { PemFiles } from "./pem-files.ts";
 

@@ -3,10 +3,10 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { freeFirstPort } from "../../../base/real/free-ports.ts";
 import { int32, int64, topic } from "../../../client/index.ts";
 import { Streams, type StreamsOptions, store, tumbling } from "../../../streams/index.ts";
 import { Cluster } from "../../../testing/index.ts";
-import { freeFirstPort } from "../../../tools/cli/launch/ports.ts";
 import { PemFiles } from "../../security/pem-files.ts";
 
 const within = { timeout: 60_000 };

@@ -158,6 +158,8 @@ export const bindsRealEnv = [
   "base/virtual/world.ts",
   // Only the HTTP server and the requests to other nodes.
   "registry/standalone/serve.ts",
+  // Only to find free ports.
+  "scripts/release/trial.ts",
   "test/",
 ];
 

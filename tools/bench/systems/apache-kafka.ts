@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { portsInUse } from "../../../base/real/free-ports.ts";
+import { freeFirstPort } from "../../../base/real/free-ports.ts";
 import { Admin } from "../../../client/index.ts";
 import { until } from "../interruption.ts";
 import { listeningProcess } from "../measure/machine.ts";
@@ -69,7 +69,8 @@ export function kafkaFrom(scripts: string | null, dataFolder: string): StartBenc
   return async ({ brokers, settings, settingsOf, environment, isColdStart, connection: access }) => {
     if (scripts === null) await kafkaLibs();
     const data = mkdtempSync(join(dataFolder, "kafka-bench-"));
-    const port = await freeAnchorPort(brokers);
+    // Node N listens on port + N and its controller ten ports below that, which takes two blocks of ten.
+    const port = (await freeFirstPort("127.0.0.1", 2)) + 10;
     const env = { ...process.env, ...environment, KAFKA_ANCHOR_DATA: data, KAFKA_ANCHOR_PORT: String(port) };
     const call = (script: string, args: string[], more: Record<string, string> = {}): Promise<unknown> =>
       run(...commandFor(scripts, script, args), { env: { ...env, ...more } });
@@ -127,16 +128,4 @@ async function waitForNodes(connection: BenchConnection, brokers: number): Promi
 function pidsFromFiles(data: string, ids: readonly number[]): Map<number, number> {
   const pids = ids.map((id) => [id, Number(readFileSync(join(data, `node${id}`, "pid"), "utf8"))] as const);
   return new Map(pids.filter(([, pid]) => existsSync(`/proc/${pid}`)));
-}
-
-/**
- * Finds a base port: node N listens on base + N, and its controller ten ports below that. They are below the
- * range for outgoing connections, or a client that polls a starting node could take the port from it.
- */
-async function freeAnchorPort(brokers: number): Promise<number> {
-  for (let port = 21_100; port < 32_000; port += 100) {
-    const wanted = Array.from({ length: brokers }, (_, i) => [port + 1 + i, port - 9 + i]).flat();
-    if ((await portsInUse("127.0.0.1", wanted)).length === 0) return port;
-  }
-  throw new Error("no free ports for Kafka between 21100 and 32000");
 }

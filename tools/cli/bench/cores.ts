@@ -3,6 +3,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
+import { freeFirstPort } from "../../../base/real/free-ports.ts";
 import { scratchFolder } from "../../bench/child.ts";
 import { type Bench, compare, inSequence } from "../../bench/compare.ts";
 import { until } from "../../bench/interruption.ts";
@@ -13,7 +14,7 @@ import type { BenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { runningCluster } from "../../bench/systems/clusters.ts";
 import { withTopic } from "../../bench/topics.ts";
 import { BrokerProcess, notReady } from "../launch/broker-process.ts";
-import { freeFirstPort, portsOf } from "../launch/ports.ts";
+import { portsOf } from "../launch/ports.ts";
 import { wholeNumber } from "../options/options.ts";
 import { UsageError } from "../usage-error.ts";
 import { runBench } from "./measure.ts";

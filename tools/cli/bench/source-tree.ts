@@ -5,13 +5,13 @@ import { once } from "node:events";
 import { existsSync, mkdtempSync, symlinkSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
+import { freeFirstPort } from "../../../base/real/free-ports.ts";
 import { scratchFolder } from "../../bench/child.ts";
 import type { BenchConnection } from "../../bench/systems/bench-cluster.ts";
 import { Counters, probeEnvironment } from "../../bench/work/counters.ts";
 import { pollUntil } from "../../operations/canary/failover.ts";
 import { launcher, notReady } from "../launch/broker-process.ts";
 import { readCluster } from "../launch/cluster-folder.ts";
-import { freeFirstPort } from "../launch/ports.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 
 const run = promisify(execFile);

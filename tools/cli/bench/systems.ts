@@ -2,13 +2,13 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { freeFirstPort } from "../../../base/real/free-ports.ts";
 import type { System, Systems } from "../../bench/both-systems.ts";
 import { kafkaFrom } from "../../bench/systems/apache-kafka.ts";
 import type { BenchNode, StartBenchCluster } from "../../bench/systems/bench-cluster.ts";
 import { type ExistingCluster, existingCluster, runningCluster } from "../../bench/systems/clusters.ts";
 import { ClusterFolder } from "../launch/cluster-folder.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
-import { freeFirstPort } from "../launch/ports.ts";
 import { type CommandConnection, connectionOf, otherConnectionOf } from "../options/connection.ts";
 import { type HttpFlags, httpAccessOf } from "../options/http-access.ts";
 import { UsageError } from "../usage-error.ts";

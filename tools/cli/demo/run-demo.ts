@@ -1,10 +1,10 @@
 // `ottla demo`: runs three brokers, shows a failover with real input and checks the result, then
 // measures throughput with 1 to 96 partitions. `ottla demo streams` shows an application instead.
 
+import { freeFirstPort } from "../../../base/real/free-ports.ts";
 import { Admin } from "../../../client/index.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
 import { EndSignals } from "../launch/end-signals.ts";
-import { freeFirstPort } from "../launch/ports.ts";
 import { print, printJson } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { runFailover, Screen, type Stage } from "./failover.ts";

@@ -1,6 +1,7 @@
 // Makes the brokers of a development cluster fail: those of a running `ottla dev`, by their process
 // ids, or those of a temporary three-broker cluster, which runs behind proxies if brokers are to be isolated.
 
+import { freeFirstPort } from "../../../base/real/free-ports.ts";
 import { pause } from "../../../base/real/pause.ts";
 import { untilAborted } from "../../../base/with-timeout.ts";
 import { isProcessAlive } from "../launch/broker-process.ts";
@@ -13,7 +14,6 @@ import {
   startBroker,
 } from "../launch/cluster-folder.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
-import { freeFirstPort } from "../launch/ports.ts";
 import { type ProxiedCluster, startProxiedCluster } from "../launch/proxied-cluster.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
