@@ -18,6 +18,7 @@ import { extraBrokersFolder, type NodeConfig, resolveConfig } from "./config/nod
 import { ConfigError } from "./config/setting-types.ts";
 import type { ConfigSources } from "./config/values.ts";
 import type { ExtraBrokers, ParentLink } from "./extra-brokers.ts";
+import { withLauncherFaults } from "./faults/launcher-faults.ts";
 import { monitoringSecurity } from "./http/http-security.ts";
 import { type HttpServer, startHttpServer } from "./http/server.ts";
 import { KafkaListeners } from "./kafka/listeners.ts";
@@ -82,7 +83,8 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   const resolved = resolveConfig({ ...sources, readFile: (path) => readFileSync(path, "utf8") });
   // The first broker has logged the warnings.
   const config = parent === null ? resolved : { ...resolved, parentId: parent.parentId, warnings: [] };
-  const env = realEnv({ logLevel: config.logLevel, nodeId: config.nodeId, processMetrics: true });
+  const real = realEnv({ logLevel: config.logLevel, nodeId: config.nodeId, processMetrics: true });
+  const env = parent === null ? withLauncherFaults(real) : real;
   watchMainThread(env);
   for (const note of options.notes ?? []) env.log.info({}, note);
   for (const warning of [...(options.warnings ?? []), ...config.warnings]) env.log.warn({}, warning);

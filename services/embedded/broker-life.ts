@@ -34,6 +34,8 @@ export class BrokerLife {
   readonly #flowListeners = new Set<() => void>();
   #queue: (() => void)[] = [];
   #isPaused = false;
+  #isStalled = false;
+  #slowTimer: Timer | null = null;
   #isDraining = false;
   #end: LifeEnd | null = null;
   #resolveOver: (end: LifeEnd) => void = () => {};
@@ -58,7 +60,7 @@ export class BrokerLife {
 
   /** True when an event would run at once: the life is not paused, and no events from a pause are left. */
   get runsAtOnce(): boolean {
-    return !this.#isPaused && !this.#isDraining && this.#end === null;
+    return !this.#isHeld && !this.#isDraining && this.#end === null;
   }
 
   /** Throws LifeOverError once the life is over. */
@@ -84,6 +86,28 @@ export class BrokerLife {
 
   resume(): void {
     this.#isPaused = false;
+    this.#continue();
+  }
+
+  /** Stalls the life for a part of each cycle, whether or not it is also paused. Null ends that. */
+  slow(cycle: { readonly stalledMs: number; readonly runningMs: number } | null): void {
+    this.#slowTimer?.cancel();
+    const enter = (isStalled: boolean): void => {
+      this.#isStalled = isStalled;
+      if (cycle !== null && !this.isOver)
+        this.#slowTimer = this.#clock.after(isStalled ? cycle.stalledMs : cycle.runningMs, () =>
+          enter(!isStalled),
+        );
+      this.#continue();
+    };
+    enter(cycle !== null);
+  }
+
+  get #isHeld(): boolean {
+    return this.#isPaused || this.#isStalled;
+  }
+
+  #continue(): void {
     if (!this.#isDraining && this.#queue.length > 0) {
       this.#isDraining = true;
       this.#drainLater();
@@ -111,6 +135,7 @@ export class BrokerLife {
   async end(end: LifeEnd): Promise<void> {
     if (this.#end !== null) return;
     this.#end = end;
+    this.#slowTimer?.cancel();
     this.#queue = [];
     const endings = [...this.#endListeners];
     this.#endListeners.clear();
@@ -145,7 +170,7 @@ export class BrokerLife {
   /** One event each turn, so that promises settle between them as they would without the pause. */
   #drainLater(): void {
     this.#clock.endOfTurn(() => {
-      if (this.#isPaused || this.#end !== null) {
+      if (this.#isHeld || this.#end !== null) {
         this.#isDraining = false;
         return;
       }

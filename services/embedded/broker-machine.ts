@@ -16,6 +16,8 @@ import type { Uuid } from "../../base/uuid.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { readIdentity, writeIdentity } from "../../cluster/log/directories/directory-identity.ts";
 import type { NodeConfig } from "../config/node-config.ts";
+import { slowDisk } from "../faults/slow-disk.ts";
+import { fullSpeed, type Slowness } from "../faults/slowness.ts";
 import { KafkaListeners } from "../kafka/listeners.ts";
 import { type RunningNode, startNode } from "../node.ts";
 import { peersOver, servePeers } from "../peer/link-peers.ts";
@@ -30,6 +32,8 @@ const drainMs = 500;
 /** How long a restarted broker waits for its old port. */
 const portWaitMs = 2_000;
 const portRetryMs = 20;
+/** Shorter than the cycle of a process, in proportion to the session timeout. */
+const slowCycle = { stalledMs: 380, runningMs: 20 };
 
 export interface MachineOptions {
   readonly id: number;
@@ -48,6 +52,7 @@ interface Current {
   readonly metrics: MemoryMetrics;
   node: RunningNode | null;
   listeners: KafkaListeners | null;
+  slowness: Slowness;
 }
 
 export class BrokerMachine {
@@ -91,7 +96,13 @@ export class BrokerMachine {
       clock: environment.newClock(),
       onHalt: (reason) => log.add(this.id, "error", "the broker stopped itself", { reason }),
     });
-    const current: Current = { life, metrics: new MemoryMetrics(), node: null, listeners: null };
+    const current: Current = {
+      life,
+      metrics: new MemoryMetrics(),
+      node: null,
+      listeners: null,
+      slowness: fullSpeed,
+    };
     this.#current = current;
     return this.#orEndOfLife(life, this.#begin(current), "while it started");
   }
@@ -124,6 +135,14 @@ export class BrokerMachine {
     this.life?.resume();
   }
 
+  /** Lasts until the end of the current life. */
+  async slow(change: Partial<Slowness>): Promise<void> {
+    const current = this.#current!;
+    current.slowness = { ...current.slowness, ...change };
+    if (change.isSlow === undefined) return;
+    await this.#options.environment.betweenEvents(() => current.life.slow(change.isSlow ? slowCycle : null));
+  }
+
   async #begin(current: Current): Promise<void> {
     const { life } = current;
     const { id, environment, clusterId, directoryIds, storage } = this.#options;
@@ -149,12 +168,14 @@ export class BrokerMachine {
     });
   }
 
-  #envOf({ life, metrics }: Current, config: NodeConfig): Env {
+  #envOf(current: Current, config: NodeConfig): Env {
+    const { life, metrics } = current;
     const { environment, storage, log } = this.#options;
+    const clock = new GatedClock(environment.newClock(), life);
     return {
-      clock: new GatedClock(environment.newClock(), life),
+      clock,
       random: environment.random,
-      disk: gatedDisk(storage.disk, life),
+      disk: slowDisk(gatedDisk(storage.disk, life), clock, () => current.slowness.syncDelayMs),
       kv: gatedStores(storage.stores, life),
       network: gatedNetwork(environment.network, { life, cut: this.clientCut }),
       codecs: environment.codecs,

@@ -6,6 +6,7 @@
 // Isolation is independent of these states: it belongs to the network, and persists across a kill and a
 // restart.
 import type { Labels } from "../../base/ports/metrics.ts";
+import { fullSpeed, syncDelay } from "../faults/slowness.ts";
 import type { BrokerMachine } from "./broker-machine.ts";
 import { ClusterError } from "./cluster-options.ts";
 import type { LocalNetwork } from "./local-links.ts";
@@ -111,6 +112,34 @@ export class EmbeddedBroker {
     this.#need("resume", ["paused"]);
     this.#isPaused = false;
     this.#deps.machine.resume();
+  }
+
+  /**
+   * Lets the broker run only 5% of the time, as under CPU steal or swapping, until `restoreSpeed` or a restart.
+   * The test and the other brokers keep their speed.
+   */
+  async slow(): Promise<void> {
+    this.#need("slow", ["running", "paused"]);
+    await this.#deps.machine.slow({ isSlow: true });
+  }
+
+  /**
+   * Makes each sync of the broker's disk take `syncDelayMs` longer (200 by default), until `restoreSpeed` or a
+   * restart. This also works when the data is in memory.
+   */
+  async slowDisk(options: { readonly syncDelayMs?: number } = {}): Promise<void> {
+    const { syncDelayMs = syncDelay.defaultMs } = options;
+    if (!Number.isInteger(syncDelayMs) || syncDelayMs < 1 || syncDelayMs > syncDelay.maxMs) {
+      const should = `it should be a whole number from 1 to ${syncDelay.maxMs}`;
+      throw new ClusterError("INVALID_OPTION", `slowDisk: syncDelayMs is ${syncDelayMs}; ${should}`);
+    }
+    this.#need("slowDisk", ["running", "paused"]);
+    await this.#deps.machine.slow({ syncDelayMs });
+  }
+
+  /** Undoes `slow` and `slowDisk`. */
+  async restoreSpeed(): Promise<void> {
+    await this.#deps.machine.slow(fullSpeed);
   }
 
   /**

@@ -49,7 +49,13 @@ it("has the canary writing before the first kill", { timeout: 60_000 }, async ()
     return { stop: async () => {} };
   };
   const signal = (): void => void steps.push("killed");
-  const dev = { clusterId: () => clusterId, brokers: () => [], signal, start: async () => {} };
+  const dev = {
+    clusterId: () => clusterId,
+    brokers: () => [],
+    signal,
+    start: async () => {},
+    changeSpeed: async () => {},
+  };
   await using served = await testConsole({ connection: cluster.connection, dev, startCanary: slowToStart });
   await served.api.failover.processes.change.$post({ json: { id: 1, action: "kill" } });
   expect(steps).toEqual(["written", "killed"]);

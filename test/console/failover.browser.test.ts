@@ -76,6 +76,16 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   await incident(`Broker ${other} was paused`).getByText("Recovered").waitFor();
   await tab.check("failover-busy");
 
+  await button(`Slow disk of broker ${id}`).click();
+  await page.getByText(`ottla chaos slow-disk ${id} --data`).waitFor();
+  await tile(id).getByText("Syncs +200 ms").waitFor();
+  await tab.checkLayout("failover-slow");
+  await button(`Restore speed of broker ${id}`).click();
+  await button(`Slow CPU of broker ${id}`).click();
+  await tile(id).getByText("Runs 5% of the time").waitFor();
+  await button(`Restore speed of broker ${id}`).click();
+  await tile(id).getByText("Full speed").waitFor();
+
   for (const one of [1, 2]) signalBroker(cluster.folder.path, one, "SIGKILL");
   await tab.go("topic?name=orders");
   await page.getByText(/are down, and there is no controller/).waitFor();

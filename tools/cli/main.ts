@@ -39,7 +39,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   console: async () => (await import("./console/command.ts")).addConsoleCommand,
   watch: async () => (await import("./watch/command.ts")).addWatchCommand,
   failover: async () => (await import("./failover/command.ts")).addFailoverCommand,
-  chaos: async () => (await import("./launch/dev.ts")).addChaosCommands,
+  chaos: async () => (await import("./launch/chaos.ts")).addChaosCommands,
   kafkajs: async () => (await import("./kafkajs/command.ts")).addKafkajsCommands,
   completion: async () => (await import("./help/completion.ts")).addCompletionCommand,
 };

@@ -1,6 +1,7 @@
 // What the console can do on an `ottla dev` cluster: signal and start its brokers through its
 // folder, and run commands as child processes.
 import { messageOf } from "../../../base/message-of.ts";
+import { fullSpeed, syncDelay } from "../../../services/faults/slowness.ts";
 import { argumentsOf } from "../../console/commands/ottla-command.ts";
 import type { RunCommand } from "../../console/server/benchmark/runner.ts";
 import type { DevBroker, DevControls } from "../../console/server/options.ts";
@@ -13,7 +14,14 @@ import {
   readCluster,
   signalBroker,
 } from "../launch/cluster-folder.ts";
+import { slowBroker } from "../launch/slow-requests.ts";
 import { UsageError } from "../usage-error.ts";
+
+const speeds = {
+  slow: { isSlow: true },
+  "slow-disk": { syncDelayMs: syncDelay.defaultMs },
+  "restore-speed": fullSpeed,
+};
 
 export function devControls(path: string): DevControls {
   const brokers = (): DevBroker[] => {
@@ -21,13 +29,15 @@ export function devControls(path: string): DevControls {
     return file.brokers.map((broker) => {
       const { id, kafka, http } = broker;
       const state = brokerState(file, broker);
-      return { id, isRunning: state !== "stopped", isPaused: state === "paused", kafka, http };
+      const slowness = state === "stopped" ? undefined : broker.slowness;
+      return { id, isRunning: state !== "stopped", isPaused: state === "paused", slowness, kafka, http };
     });
   };
   return {
     clusterId: () => reported(() => readCluster(path).clusterId),
     brokers: () => reported(brokers),
     signal: (id, signal) => void reported(() => signalBroker(path, id, signal)),
+    changeSpeed: async (id, action) => void (await slowBroker(path, id, speeds[action]).catch(report)),
     start: (id) => launchBroker(path, id).catch(report),
   };
 }

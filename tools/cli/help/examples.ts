@@ -189,6 +189,9 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "chaos kill": ["ottla chaos kill 2 --data cluster"],
   "chaos pause": ["ottla chaos pause 2 --data cluster"],
   "chaos resume": ["ottla chaos resume 2 --data cluster"],
+  "chaos slow": ["ottla chaos slow 2 --data cluster"],
+  "chaos slow-disk": ["ottla chaos slow-disk 2 --sync-delay-ms 500 --data cluster"],
+  "chaos restore-speed": ["ottla chaos restore-speed 2 --data cluster"],
   "chaos start": ["ottla chaos start 2 --data cluster"],
 
   "bench run": ["ottla bench run --duration 10 --producers 4 --consumers 1"],

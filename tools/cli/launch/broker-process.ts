@@ -4,6 +4,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { get } from "node:http";
 import { fileURLToPath } from "node:url";
+import { fullSpeed, isSlowed, type Slowness } from "../../../services/faults/slowness.ts";
 
 /** The built package is one folder deeper than the sources. */
 const root = import.meta.url.endsWith(".ts") ? "../../.." : "../../../..";
@@ -21,6 +22,7 @@ export class BrokerProcess {
   readonly exited: Promise<BrokerExit>;
   #child: ChildProcess;
   #exit: BrokerExit | null = null;
+  #slowness = fullSpeed;
 
   private constructor(id: number, child: ChildProcess) {
     this.id = id;
@@ -54,6 +56,7 @@ export class BrokerProcess {
           UV_THREADPOOL_SIZE: process.env.UV_THREADPOOL_SIZE ?? "64",
           ...options.environment,
           OTTLA_CHILD: "1",
+          OTTLA_DEV_BROKER: "1",
         },
       },
     );
@@ -69,10 +72,24 @@ export class BrokerProcess {
     if (this.#exit === null) this.#child.kill(name);
   }
 
+  /** Returns the whole new state. */
+  slow(change: Partial<Slowness>): Slowness {
+    this.#slowness = { ...this.#slowness, ...change };
+    // The callback takes the error if the process has just ended.
+    this.#child.send(this.#slowness, () => {});
+    return this.#slowness;
+  }
+
+  /** Undoes a pause and any slowness. */
+  release(): void {
+    this.signal("SIGCONT");
+    if (isSlowed(this.#slowness)) this.slow(fullSpeed);
+  }
+
   /** Sends SIGTERM, and SIGKILL if the process still runs after `graceMs`. */
   async stop(graceMs: number): Promise<BrokerExit> {
     // A paused process handles SIGTERM only after it continues.
-    this.signal("SIGCONT");
+    this.release();
     this.signal("SIGTERM");
     const timer = setTimeout(() => this.signal("SIGKILL"), graceMs);
     try {

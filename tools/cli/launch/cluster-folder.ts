@@ -4,6 +4,7 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pause } from "../../../base/real/pause.ts";
+import type { Slowness } from "../../../services/faults/slowness.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { describeProcess, isProcessAlive, notReady } from "./broker-process.ts";
@@ -18,6 +19,8 @@ export interface BrokerEntry {
   kafka: string;
   peer: string;
   http: string;
+  /** Only while the broker is slowed down on purpose. */
+  slowness?: Slowness | undefined;
 }
 
 /** The content of cluster.json. Scripts rely on it. */
@@ -147,13 +150,19 @@ export function brokerState(
   return found.isPaused ? "paused" : "running";
 }
 
-/** Returns the broker that got the signal. */
-export function signalBroker(path: string, id: number, name: NodeJS.Signals): BrokerEntry {
+/** Throws ClusterFailure unless the broker is running or paused. */
+export function runningBroker(path: string, id: number): BrokerEntry {
   const broker = findBroker(path, id);
   if (brokerState(readCluster(path), broker) === "stopped") {
     if (broker.pid !== 0) checkLauncher(path);
     throw new ClusterFailure(`broker ${id} is not running`);
   }
+  return broker;
+}
+
+/** Returns the broker that got the signal. */
+export function signalBroker(path: string, id: number, name: NodeJS.Signals): BrokerEntry {
+  const broker = runningBroker(path, id);
   try {
     process.kill(broker.pid, name);
   } catch (error) {

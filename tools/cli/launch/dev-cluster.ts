@@ -8,12 +8,14 @@ import { portsInUse } from "../../../base/real/free-ports.ts";
 import { pause } from "../../../base/real/pause.ts";
 import { realRandom } from "../../../base/real/random.ts";
 import { randomUuid, type Uuid } from "../../../base/uuid.ts";
+import { fullSpeed, isSlowed, type Slowness } from "../../../services/faults/slowness.ts";
 import { formatLogDirectory } from "../../../services/format.ts";
 import { type CommandConnection, connectionOf } from "../options/connection.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { BrokerProcess, isProcessAlive, notReady } from "./broker-process.ts";
 import { type BrokerEntry, type ClusterFile, ClusterFolder } from "./cluster-folder.ts";
 import { portsOf, registryPortOf } from "./ports.ts";
+import { serveSlowRequests } from "./slow-requests.ts";
 
 const host = "127.0.0.1";
 
@@ -60,6 +62,8 @@ export class DevCluster {
   #watch: NodeJS.Timeout | null = null;
   /** By broker id. */
   readonly #registryPorts = new Map<number, number>();
+  /** By broker id: the process whose end restores the broker's speed. */
+  readonly #slowOwners = new Map<number, number>();
 
   private constructor(folder: ClusterFolder, file: ClusterFile, options: DevClusterOptions) {
     this.folder = folder;
@@ -99,7 +103,7 @@ export class DevCluster {
       await cluster.stop().catch(() => undefined);
       throw error;
     }
-    cluster.#watch = setInterval(() => cluster.#serveStartRequests(), 150);
+    cluster.#watch = setInterval(() => cluster.#serveRequests(), 150);
     return cluster;
   }
 
@@ -200,15 +204,21 @@ export class DevCluster {
     this.#child(id).signal("SIGCONT");
   }
 
+  /** Lasts until the next change, or until the broker's process ends. */
+  slow(id: number, change: Partial<Slowness>): void {
+    const child = this.#child(id);
+    this.#note(id, child.pid, child.slow(change));
+  }
+
   async stopBroker(id: number): Promise<void> {
     await this.#child(id).stop(20_000);
   }
 
-  /** From now on no broker is reported or restarted. Paused ones continue, so that clients can finish. */
+  /** From now on no broker is reported or restarted. All run at full speed, so that clients can finish. */
   prepareToStop(): void {
     this.#isStopping = true;
     if (this.#watch) clearInterval(this.#watch);
-    for (const child of this.running.values()) child.signal("SIGCONT");
+    for (const child of this.running.values()) child.release();
   }
 
   /** Stops the brokers in reverse order, which moves the controller as rarely as possible. */
@@ -250,12 +260,20 @@ export class DevCluster {
     return child;
   }
 
-  #note(id: number, pid: number): void {
+  #note(id: number, pid: number, slowness: Slowness = fullSpeed): void {
     this.broker(id).pid = pid;
+    this.broker(id).slowness = isSlowed(slowness) ? slowness : undefined;
+    this.#slowOwners.delete(id);
     this.folder.write(this.#file);
   }
 
-  #serveStartRequests(): void {
+  #serveRequests(): void {
+    serveSlowRequests(this.folder.path, ({ id, pid, change, ownerPid }) => {
+      if (!this.running.has(id) || this.#child(id).pid !== pid) return;
+      this.slow(id, change);
+      if (ownerPid !== undefined) this.#slowOwners.set(id, ownerPid);
+    });
+    for (const [id, ownerPid] of this.#slowOwners) if (!isProcessAlive(ownerPid)) this.slow(id, fullSpeed);
     for (const broker of this.#file.brokers) {
       if (this.folder.takeStartRequest(broker.id) && !this.running.has(broker.id))
         this.startBroker(broker.id);

@@ -1,14 +1,14 @@
 // `ottla dev` runs a cluster on this machine, one process per broker, until SIGINT, SIGTERM or
-// SIGHUP. `ottla chaos` kills, pauses and starts its brokers.
+// SIGHUP.
 import { dirname } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { typedCommand } from "../../../base/shell-command.ts";
 import { configSetting, wholeNumber } from "../options/options.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
-import { print, printJson, progress, table } from "../output/print.ts";
+import { print, progress, table } from "../output/print.ts";
 import { ClusterFailure } from "../usage-error.ts";
-import { ClusterFolder, signalBroker, startBroker } from "./cluster-folder.ts";
+import { ClusterFolder } from "./cluster-folder.ts";
 import { DevCluster } from "./dev-cluster.ts";
 import type { DevConsole } from "./dev-console.ts";
 import { EndSignals } from "./end-signals.ts";
@@ -167,48 +167,4 @@ function nextSteps({ brokers, commandConfig }: DevCluster): string {
     `  echo hello | ${ottlaCommand("produce greetings")}`,
     `  ${ottlaCommand("consume greetings --from-beginning")}`,
   ].join("\n");
-}
-
-interface ChaosOptions {
-  data: string;
-  json?: boolean;
-}
-
-const verbs = [
-  { name: "kill", signal: "SIGKILL", text: "kill -9 a broker", done: "killed" },
-  { name: "pause", signal: "SIGSTOP", text: "freeze a broker; its connections stay open", done: "paused" },
-  { name: "resume", signal: "SIGCONT", text: "resume a paused broker", done: "resumed" },
-] as const;
-
-export function addChaosCommands(program: Command): void {
-  const chaos = program.command("chaos").description("kill, pause and restart `ottla dev` brokers");
-  for (const verb of verbs) {
-    addTarget(chaos.command(verb.name).description(verb.text)).action((id: number, options: ChaosOptions) => {
-      const { pid } = signalBroker(options.data, id, verb.signal);
-      printResult(options, { broker: id, pid, done: verb.done });
-    });
-  }
-  addTarget(chaos.command("start").description("restart a stopped broker with its existing data")).action(
-    start,
-  );
-}
-
-function addTarget(command: Command): Command {
-  return command
-    .argument("<id>", "the broker's id", wholeNumber(1))
-    .requiredOption("--data <dir>", "the cluster's folder, as given to `ottla dev`")
-    .option("--json", "print JSON instead of a line");
-}
-
-async function start(id: number, options: ChaosOptions): Promise<void> {
-  const { pid } = await startBroker(options.data, id, (reason) => {
-    progress(`waiting for broker ${id} to become ready: ${reason}`);
-    progress("it needs a majority of the brokers; if others are down, start them in another terminal");
-  });
-  printResult(options, { broker: id, pid, done: "started" });
-}
-
-function printResult(options: ChaosOptions, result: { broker: number; pid: number; done: string }): void {
-  if (options.json) printJson(result);
-  else print(`broker ${result.broker} (pid ${result.pid}) ${result.done}`);
 }

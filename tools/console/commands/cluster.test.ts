@@ -32,7 +32,7 @@ it("cancels moves, and removes a broker", async () => {
   expect((await parseCommand(removeBrokerCommand(4))).operands).toEqual([4]);
 });
 
-it.each(["kill", "pause", "resume", "start"] as const)(
+it.each(["kill", "pause", "resume", "start", "slow", "restore-speed"] as const)(
   "chaos %s names a broker and a folder",
   async (action) => {
     expect(await parseCommand(chaosCommand(action, 2))).toEqual({

@@ -18,7 +18,7 @@ export function removeBrokerCommand(id: number): OttlaCommand {
   return { name: ["broker", "remove"], operands: [String(id)] };
 }
 
-export type ChaosAction = "kill" | "pause" | "resume" | "start";
+export type ChaosAction = "kill" | "pause" | "resume" | "start" | "slow" | "slow-disk" | "restore-speed";
 
 export function chaosCommand(action: ChaosAction, id: number): OttlaCommand {
   return { name: ["chaos", action], operands: [String(id)], target: "data" };

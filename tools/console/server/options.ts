@@ -68,6 +68,8 @@ export interface DevBroker {
   /** A paused broker counts as running. */
   readonly isRunning: boolean;
   readonly isPaused: boolean;
+  /** Only while it is slowed down on purpose. */
+  readonly slowness?: { readonly isSlow: boolean; readonly syncDelayMs: number } | undefined;
   /** HOST:PORT of its listeners. */
   readonly kafka: string;
   readonly http: string;
@@ -82,6 +84,8 @@ export interface DevControls {
   clusterId(): string;
   brokers(): DevBroker[];
   signal(id: number, signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): void;
+  /** Does what the `ottla chaos` command of that name does. */
+  changeSpeed(id: number, action: "slow" | "slow-disk" | "restore-speed"): Promise<void>;
   /** Resolves when the process exists. It becomes ready only once a majority of the brokers runs. */
   start(id: number): Promise<void>;
 }

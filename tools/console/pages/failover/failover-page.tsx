@@ -17,7 +17,7 @@ import { BrokerChip } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { Text } from "../ui/text.tsx";
 import { navigate, setParameters, useParameter } from "../ui/view.ts";
-import { BrokerButtons } from "./broker-buttons.tsx";
+import { BrokerButtons, SpeedButtons } from "./broker-buttons.tsx";
 import { IncidentList, keyOf, NoTimelines, titleOf, zoomOf } from "./incident-list.tsx";
 import { LaneChart } from "./lanes.tsx";
 
@@ -124,6 +124,7 @@ function BrokerTile({ id, state, isController, leads }: BrokerNow): ReactNode {
         <span className="muted">{leads === null ? "Leads –" : `Leads ${counted(leads, "partition")}`}</span>
         <BrokerButtons id={id} />
       </div>
+      <SpeedButtons id={id} />
     </li>
   );
 }

@@ -33,12 +33,18 @@ const processTexts: ReadonlyMap<string, string> = new Map([
   ["process-killed", "killed from the console"],
   ["process-paused", "paused from the console"],
   ["process-resumed", "the process continues"],
+  ["process-slow", "slowed down from the console"],
+  ["process-slow-disk", "disk slowed down from the console"],
+  ["process-restore-speed", "restored to full speed from the console"],
 ]);
 
 const labels: ReadonlyMap<string, string> = new Map([
   ["process-killed", "killed"],
   ["process-paused", "paused"],
   ["process-resumed", "resumed"],
+  ["process-slow", "slow CPU"],
+  ["process-slow-disk", "slow disk"],
+  ["process-restore-speed", "full speed"],
   ["started", "started"],
   ["stopping", "stopping"],
   ["peer-connection-lost", "connection lost"],

@@ -7,7 +7,14 @@ import type { NodeEvent } from "../../../operations/timeline/events.ts";
 export type Cause = "killed" | "paused" | "died" | "silent" | "shutdown" | "restarted" | "fenced" | "moved";
 
 /** What the console itself did to a process, or saw of it. It records these beside the nodes' events. */
-export type ProcessEvent = "process-killed" | "process-paused" | "process-seen-paused" | "process-resumed";
+export type ProcessEvent =
+  | "process-killed"
+  | "process-paused"
+  | "process-seen-paused"
+  | "process-resumed"
+  | "process-slow"
+  | "process-slow-disk"
+  | "process-restore-speed";
 
 export interface Outage {
   readonly node: number;

@@ -128,13 +128,19 @@ function processRoutes(context: ConsoleContext, brokers: Source<unknown>) {
     .get("/failover/processes/list", (c) => c.json(dev().brokers()))
     .post(
       "/failover/processes/change",
-      body({ id: whole(), action: oneOf(["kill", "pause", "resume", "start"]) }),
+      body({
+        id: whole(),
+        action: oneOf(["kill", "pause", "resume", "start", "slow", "slow-disk", "restore-speed"]),
+      }),
       async (c) => {
         const { id, action } = c.req.valid("json");
         if (action === "kill") await context.shared(Canary).warmUp();
         const atMs = Date.now();
         if (action === "start") await dev().start(id);
-        else {
+        else if (action === "slow" || action === "slow-disk" || action === "restore-speed") {
+          await dev().changeSpeed(id, action);
+          context.shared(Timelines).note(id, `process-${action}`, atMs);
+        } else {
           const before = dev()
             .brokers()
             .find((one) => one.id === id);

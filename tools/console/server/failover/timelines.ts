@@ -55,7 +55,7 @@ export class Timelines {
 
   #record(node: number, kind: ProcessEvent, wallMs: number): void {
     if (kind.endsWith("paused")) this.#paused.add(node);
-    else this.#paused.delete(node);
+    else if (kind === "process-resumed" || kind === "process-killed") this.#paused.delete(node);
     this.history.add([{ node, kind, wallMs, sequence: -1, monotonicMs: 0, detail: {} }]);
     this.#recordedMs = wallMs;
   }
