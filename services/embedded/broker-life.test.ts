@@ -41,6 +41,26 @@ describe("the life of a broker", () => {
     expect(ran).toEqual([1, 2, 3, 4, 5]);
   });
 
+  it("holds events while it is stalled or paused, whichever ends last", async () => {
+    for (const order of [
+      [0, 1],
+      [1, 0],
+    ]) {
+      const { life } = newLife();
+      const ends = [() => life.resume(), () => life.slow(null)];
+      let hasRun = false;
+      life.slow({ stalledMs: 60_000, runningMs: 1 });
+      life.pause();
+      life.deliver(() => (hasRun = true));
+      for (const at of order) {
+        await nextTurn();
+        expect(hasRun).toBe(false);
+        ends[at]!();
+      }
+      await turnsUntil(() => hasRun);
+    }
+  });
+
   it("lets promises settle between the events of a pause", async () => {
     const { life } = newLife();
     const ran: string[] = [];

@@ -115,7 +115,7 @@ export class EmbeddedBroker {
   }
 
   /**
-   * Lets the broker run only 5% of the time, as under CPU steal or swapping, until `restoreSpeed` or a restart.
+   * Lets the broker run only 5% of the time, as under CPU steal, until `restoreSpeed` or a restart.
    * The test and the other brokers keep their speed.
    */
   async slow(): Promise<void> {
@@ -124,8 +124,8 @@ export class EmbeddedBroker {
   }
 
   /**
-   * Makes each sync of the broker's disk take `syncDelayMs` longer (200 by default), until `restoreSpeed` or a
-   * restart. This also works when the data is in memory.
+   * Makes each sync of the broker's disk take `syncDelayMs` longer (200 by default), until `restoreSpeed` or
+   * a restart. This also works when the data is in memory.
    */
   async slowDisk(options: { readonly syncDelayMs?: number } = {}): Promise<void> {
     const { syncDelayMs = syncDelay.defaultMs } = options;

@@ -389,8 +389,8 @@ export const parts: readonly Part[] = [
   },
   {
     name: "processes",
-    about: "an absent replica, few file descriptors, a restarted pipeline, the console of ottla dev",
-    files: ["test/process/{absent-replica,dev-console,open-files,pipeline-restart}.test.ts"],
+    about: "an absent replica, few file descriptors, a restarted pipeline, the dev console, slow brokers",
+    files: ["test/process/{absent-replica,dev-console,open-files,pipeline-restart,slow-faults}.test.ts"],
     needs: [],
     covers: ["cluster/", "base/real/", "client/run/", "tools/cli/launch/"],
   },

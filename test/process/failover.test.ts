@@ -30,13 +30,15 @@ const leftovers = (): string[] => readdirSync(tmpdir()).filter((name) => name.st
 
 function check(report: FailoverReport, topics: number): void {
   expect(report.held).toBe(true);
-  expect(report.verdicts).toHaveLength(topics);
+  // One more is that of the application.
+  expect(report.verdicts).toHaveLength(topics + 1);
   for (const { acknowledged, read, missing, duplicated } of report.verdicts) {
     expect(acknowledged).toBeGreaterThan(100);
     expect(read).toBeGreaterThanOrEqual(acknowledged);
     expect([missing, duplicated]).toEqual([[], []]);
   }
   const [round] = report.rounds;
+  expect(round!.delay).toMatchObject({ undelivered: 0, medianMs: expect.any(Number) });
   const known = failoverPhases.filter((name: PhaseName) => round!.phases[name] !== null);
   expect(known).toEqual(failoverPhases);
 }
@@ -70,6 +72,7 @@ describe("ottla failover", () => {
       // The last heartbeat may be up to one interval older than the fault.
       expect(phases.notice!).toBeGreaterThan(sessionMs - 400);
       expect(gapMs).toBeGreaterThan(sessionMs - 400);
+      expect(report.rounds[0]!.delay!.longestMs).toBeGreaterThan(sessionMs - 400);
     });
   }
 

@@ -33,7 +33,7 @@ function fakeDocker(inspected: unknown, hasPlugin = true): void {
       `  "compose version") exit ${hasPlugin ? 0 : 1} ;;`,
       `  "compose -f "*" ps -q") ${list} ;;`,
       `  inspect*) cat ${join(folder, "inspected.json")} ;;`,
-      '  pause*) echo "Error: container is not running" >&2; exit 1 ;;',
+      '  "pause a"*) echo "Error: container is not running" >&2; exit 1 ;;',
       "esac",
     ].join("\n"),
   );
@@ -120,6 +120,20 @@ describe("the containers of a compose file", () => {
     expect(target.abandon()).toEqual([connect]);
     expect(await did(() => target.close())).toEqual([connect]);
     expect(await did(() => target.close())).toEqual([]);
+  });
+
+  it("are slowed down by pauses, of which none is left", async () => {
+    fakeDocker([container(1), container(2)]);
+    const target = await composeTarget(file, undefined);
+    const pausing = (name: string) =>
+      expect.poll(orders, { timeout: 20_000 }).toContain(`docker pause ${name}`);
+    await target.fail(2, "slow");
+    await pausing("bbbbbbbbbbbb2");
+    await target.close();
+    expect(orders().at(-1)).toBe("docker unpause bbbbbbbbbbbb2");
+    await target.fail(1, "slow");
+    await pausing("aaaaaaaaaaaa1");
+    await expect(target.repair(1, "slow")).rejects.toThrow(/could not be slowed down.*is not running/s);
   });
 
   it("are waited for until they are ready", async () => {

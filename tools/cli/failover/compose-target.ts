@@ -1,8 +1,9 @@
-// Makes the containers of a compose file fail with docker: kills, stops or pauses them, or
+// Makes the containers of a compose file fail with docker: kills, stops, pauses or slows them, or
 // disconnects their networks. Works with `docker compose` and the older `docker-compose`.
 
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { pause } from "../../../base/real/pause.ts";
 import { notReady } from "../launch/broker-process.ts";
@@ -17,6 +18,7 @@ export async function composeTarget(file: string, bootstrap: string | undefined)
   if (!existsSync(file)) throw new UsageError(`--compose ${file}: there is no such file`);
   const cluster = composeCluster(file, await composeContainers(file));
   const downBrokers = new Map<number, FailureKind>();
+  let restoreSpeed = async (): Promise<void> => {};
   const nodeOf = (id: number): ComposeNode => {
     const node = cluster.nodes.find((one) => one.id === id);
     if (node !== undefined) return node;
@@ -26,6 +28,10 @@ export async function composeTarget(file: string, bootstrap: string | undefined)
   };
   const repair = async (id: number, kind: FailureKind): Promise<void> => {
     if (!downBrokers.has(id)) return;
+    if (kind === "slow") {
+      downBrokers.delete(id);
+      await restoreSpeed();
+    }
     for (const args of repairCommands(nodeOf(id), kind)) await docker(args);
     await ready(nodeOf(id));
     downBrokers.delete(id);
@@ -36,7 +42,8 @@ export async function composeTarget(file: string, bootstrap: string | undefined)
     nodes: cluster.nodes.map(({ id, http }) => ({ id, http })),
     fail: async (id, kind) => {
       downBrokers.set(id, kind);
-      for (const args of failureCommands(nodeOf(id), kind)) await docker(args);
+      if (kind === "slow") restoreSpeed = slowContainer(nodeOf(id).container);
+      else for (const args of failureCommands(nodeOf(id), kind)) await docker(args);
     },
     repair,
     close: async () => {
@@ -49,6 +56,31 @@ export async function composeTarget(file: string, bootstrap: string | undefined)
   };
 }
 
+/** Returns the function that restores its speed, which rejects if the container was not slow throughout. */
+function slowContainer(container: string): () => Promise<void> {
+  const main = new URL(
+    `./slow-container-main.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`,
+    import.meta.url,
+  );
+  const child = spawn(process.execPath, [fileURLToPath(main), container], {
+    detached: true,
+    windowsHide: true,
+  });
+  let errors = "";
+  child.stderr.on("data", (text) => (errors += text));
+  child.on("error", ({ message }) => (errors += message));
+  child.stdin.on("error", () => {});
+  const exitCode = new Promise((resolve) => child.once("close", resolve));
+  return async () => {
+    child.stdin.end();
+    if ((await exitCode) === 0) return;
+    await docker(["unpause", container]).catch(() => undefined);
+    throw new ClusterFailure(
+      `the container could not be slowed down: ${errors.trim() || "its pacing process was killed"}`,
+    );
+  };
+}
+
 function failureCommands({ container, networks }: ComposeNode, kind: FailureKind): string[][] {
   if (kind === "kill") return [["kill", "--signal", "KILL", container]];
   if (kind === "stop") return [["stop", container]];
@@ -57,6 +89,7 @@ function failureCommands({ container, networks }: ComposeNode, kind: FailureKind
 }
 
 function repairCommands({ container, networks }: ComposeNode, kind: FailureKind): string[][] {
+  if (kind === "slow") return [];
   if (kind === "pause") return [["unpause", container]];
   if (kind !== "isolate") return [["start", container]];
   return networks.map(({ name, aliases }) => {

@@ -4,6 +4,7 @@
 import { freeFirstPort } from "../../../base/real/free-ports.ts";
 import { pause } from "../../../base/real/pause.ts";
 import { untilAborted } from "../../../base/with-timeout.ts";
+import { fullSpeed, type Slowness } from "../../../services/faults/slowness.ts";
 import { isProcessAlive } from "../launch/broker-process.ts";
 import {
   ClusterFolder,
@@ -15,15 +16,20 @@ import {
 } from "../launch/cluster-folder.ts";
 import { DevCluster } from "../launch/dev-cluster.ts";
 import { type ProxiedCluster, startProxiedCluster } from "../launch/proxied-cluster.ts";
+import { slowBroker } from "../launch/slow-requests.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import type { FailureKind } from "./report.ts";
+import { type FailureKind, isSlowKind, type SlowKind } from "./report.ts";
 import type { FailoverTarget } from "./target.ts";
 
 const goneMs = 30_000;
 const signals = { kill: "SIGKILL", pause: "SIGSTOP", stop: "SIGTERM" } as const;
 
-export function devTarget(path: string, kind: FailureKind): FailoverTarget {
+function slownessOf(kind: SlowKind, syncDelayMs: number): Partial<Slowness> {
+  return kind === "slow" ? { isSlow: true } : { syncDelayMs };
+}
+
+export function devTarget(path: string, kind: FailureKind, syncDelayMs: number): FailoverTarget {
   if (kind === "isolate") {
     throw new UsageError(
       "--isolate needs proxies or container networks between the brokers, which a running `ottla dev` " +
@@ -38,13 +44,16 @@ export function devTarget(path: string, kind: FailureKind): FailoverTarget {
   const downBrokers = new Map<number, FailureKind>();
   const fail = async (id: number, how: FailureKind): Promise<void> => {
     if (how === "isolate") throw new UsageError("a broker of a running `ottla dev` cannot be isolated");
-    const { pid } = signalBroker(path, id, signals[how]);
+    const { pid } = isSlowKind(how)
+      ? await slowBroker(path, id, slownessOf(how, syncDelayMs), process.pid)
+      : signalBroker(path, id, signals[how]);
     downBrokers.set(id, how);
-    if (how !== "pause") await gone(pid, id);
+    if (how === "kill" || how === "stop") await gone(pid, id);
   };
   const repair = async (id: number, how: FailureKind): Promise<void> => {
     if (!downBrokers.has(id)) return;
     if (how === "pause") signalBroker(path, id, "SIGCONT");
+    else if (isSlowKind(how)) await slowBroker(path, id, fullSpeed);
     // With --restart, `ottla dev` has already started the broker.
     else if (await isNoted(path, id)) await startBroker(path, id);
     await readyBroker(path, id);
@@ -62,7 +71,8 @@ export function devTarget(path: string, kind: FailureKind): FailoverTarget {
     abandon: () => {
       for (const [id, how] of downBrokers) {
         if (how === "pause") signalBroker(path, id, "SIGCONT");
-        else new ClusterFolder(path).requestStart(id);
+        // `ottla dev` restores the speed when this process ends.
+        else if (!isSlowKind(how)) new ClusterFolder(path).requestStart(id);
       }
       return [];
     },
@@ -100,7 +110,11 @@ const readyMs = 60_000;
 const clients = 0;
 
 /** Rejects with the reason of `signal` if it is aborted before all brokers are ready. */
-export async function ownTarget(kind: FailureKind, signal: AbortSignal): Promise<FailoverTarget> {
+export async function ownTarget(
+  kind: FailureKind,
+  syncDelayMs: number,
+  signal: AbortSignal,
+): Promise<FailoverTarget> {
   const firstPort = await freeFirstPort("127.0.0.1", brokers);
   // Ctrl-C must not reach the brokers: the command still needs them to finish cleanly.
   const path = { temporary: "ottla-failover-" };
@@ -122,12 +136,14 @@ export async function ownTarget(kind: FailureKind, signal: AbortSignal): Promise
       if (how === "kill") await cluster.kill(id);
       else if (how === "stop") await cluster.stopBroker(id);
       else if (how === "pause") cluster.pause(id);
+      else if (isSlowKind(how)) cluster.slow(id, slownessOf(how, syncDelayMs));
       else if (proxied !== null) isolate(proxied, id);
     },
     async repair(id, how) {
       if (how === "isolate") proxied?.proxy.restoreAll();
       else if (how === "pause") cluster.resume(id);
       else if (!cluster.running.has(id)) cluster.startBroker(id);
+      else if (isSlowKind(how)) cluster.slow(id, fullSpeed);
       await cluster.ready({ timeoutMs: readyMs, only: id });
     },
     close,

@@ -2,7 +2,7 @@
 import type { WatchedNode } from "../../operations/timeline/events.ts";
 import type { ConnectionFlags } from "../options/connection.ts";
 import type { HttpFlags } from "../options/http-access.ts";
-import type { FailoverReport } from "./report.ts";
+import type { FailoverReport, Round } from "./report.ts";
 import type { FailoverOptions } from "./run.ts";
 
 /** A release as a pod sees it. */
@@ -22,7 +22,8 @@ export type ToPod =
 
 /** The pod waits for `done` before it requests another action. */
 export type FromPod =
-  | { readonly kind: PodAction; readonly id: number }
+  // A pod of 0.5 sends no version. It would take a slow broker or a consumer for a leader to be killed.
+  | { readonly kind: PodAction; readonly id: number; readonly version?: 2 }
   | { readonly kind: "progress"; readonly text: string }
   | { readonly kind: "error"; readonly text: string; readonly isUsage: boolean }
-  | { readonly kind: "report"; readonly report: FailoverReport };
+  | { readonly kind: "report"; readonly report: FailoverReport<Round> };

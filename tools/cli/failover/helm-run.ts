@@ -2,13 +2,14 @@
 // the signals that it asks for, with `kubectl exec`. Kubernetes restarts a node that has ended.
 import { randomBytes } from "node:crypto";
 import { messageOf } from "../../../base/message-of.ts";
+import { slowCycle } from "../../../services/faults/slowness.ts";
 import { progress } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import type { FromPod, RunPlan, ToPod } from "./helm-messages.ts";
 import { releaseAccess, runArguments, type StatefulSet } from "./helm-release.ts";
 import type { Interruption } from "./interruption.ts";
 import { Kubectl } from "./kubectl.ts";
-import type { FailoverReport } from "./report.ts";
+import type { FailoverReport, Round } from "./report.ts";
 
 export interface HelmFlags {
   helm: string;
@@ -16,12 +17,31 @@ export interface HelmFlags {
   kubeContext?: string;
 }
 
-const signalNames = { kill: "KILL", stop: "TERM", pause: "STOP" } as const;
+const signalNames = { kill: "KILL", stop: "TERM", pause: "STOP", slow: "SLOW" } as const;
+
+/** The loop ends with the shell that started it, and never between STOP and CONT. */
+export const signalSteps: string = `
+if [ $signal = SLOW ]; then
+  (
+    trap 'over=1' TERM HUP INT
+    while [ -z "$over" ] && kill -0 $$; do
+      kill -s STOP $pids; sleep ${slowCycle.stalledMs / 1_000}
+      kill -s CONT $pids; sleep ${slowCycle.runningMs / 1_000}
+    done
+  ) >/dev/null 2>&1 &
+  read end
+  kill $!; wait
+else
+  kill -s $signal $pids
+  read end
+fi
+kill -s CONT $pids`;
 
 /**
  * Runs in the node's container, and sends the signal that it reads. It is started beforehand, so that the
  * time that kubectl takes is not measured. The mount namespace tells the node's processes from a sidecar's.
  * When its input ends, also because this command has died, it lets a paused node continue.
+ * SLOW stops and continues the node in turns until then.
  */
 const signalScript = `
 for path in /proc/[0-9]*; do
@@ -30,9 +50,7 @@ done
 [ /proc/1/ns/mnt -ef /proc/$$/ns/mnt ] && { echo "its chart is older than 0.5" >&2; exit 1; }
 echo ready
 read signal || exit 0
-kill -s $signal $pids
-read end
-kill -s CONT $pids`;
+${signalSteps}`;
 
 class NodeSignals {
   readonly #scope: readonly string[];
@@ -56,7 +74,8 @@ class NodeSignals {
   async fail(): Promise<void> {
     this.#shell?.write(this.#signal);
     // The shell ends with its container.
-    if (this.#signal !== signalNames.pause) await this.#shell?.read().catch(() => undefined);
+    if (this.#signal === signalNames.kill || this.#signal === signalNames.stop)
+      await this.#shell?.read().catch(() => undefined);
   }
 
   async repair(): Promise<void> {
@@ -79,9 +98,10 @@ export async function runOnRelease(
   { helm, namespace, kubeContext }: HelmFlags,
   plan: RunPlan,
   interruption: Interruption,
-): Promise<FailoverReport> {
+): Promise<FailoverReport<Round>> {
   if (plan.strike === "isolate")
     throw new UsageError("--isolate cannot cut a pod's connections; use --pause, which also makes it silent");
+  if (plan.strike === "slow-disk") throw new UsageError("--slow-disk cannot slow a pod's disk; use --slow");
   const scope = [
     ...(namespace === undefined ? [] : [`--namespace=${namespace}`]),
     ...(kubeContext === undefined ? [] : [`--context=${kubeContext}`]),
@@ -105,6 +125,8 @@ export async function runOnRelease(
       if (message.kind === "report") return message.report;
       if (message.kind === "error") throw new (message.isUsage ? UsageError : ClusterFailure)(message.text);
       if (message.kind === "progress") progress(message.text);
+      else if (message.version === undefined && (plan.strike === "slow" || plan.choice === "consumer"))
+        send({ kind: "done", error: "--slow and --kill consumer need an image of Ottla 0.6 or newer" });
       else {
         interruption.downBroker = message.kind === "fail" ? message.id : null;
         const outcome = nodes[message.kind](message.id).then(() => null, messageOf);

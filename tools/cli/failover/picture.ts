@@ -1,8 +1,9 @@
 // Draws a run of failovers as SVG: the phases of each round as stacked bars, and the distribution of
-// the gaps. It is legible on light and dark backgrounds.
+// the gaps. Rounds without phases show the delays of the application instead.
+// It is legible on light and dark backgrounds.
 import { escaped, niceTop } from "../../../base/svg.ts";
 import { failoverPhases, type PhaseName } from "../../operations/timeline/phases.ts";
-import { type FailoverReport, type FailoverRound, phaseTitles } from "./report.ts";
+import { type FailoverReport, type FailoverRound, phaseTitles, type Round } from "./report.ts";
 
 const size = { width: 760, height: 430 };
 const bars = { left: 60, right: 500, top: 70, bottom: 350 };
@@ -16,10 +17,18 @@ const colours: Readonly<Record<PhaseName, string>> = {
 };
 const gapColour = "#1f77b4";
 
-export function failoverPicture(report: FailoverReport): string {
-  const { rounds } = report;
-  const most = Math.max(0, ...rounds.flatMap((round) => [round.gapMs, sumOf(round)]));
-  const top = niceTop(most);
+const delayBars = [
+  ["calmMs", "calm", colours.firstWrite],
+  ["medianMs", "median", gapColour],
+  ["longestMs", "longest", colours.notice],
+] as const;
+
+export function failoverPicture(report: FailoverReport<Round>): string {
+  const rounds = report.rounds.filter((round) => "phases" in round);
+  const heights = report.rounds.flatMap((round) =>
+    "phases" in round ? [round.gapMs, sumOf(round)] : [round.delay.longestMs, round.delay.calmMs],
+  );
+  const top = niceTop(Math.max(0, ...heights));
   const y = (ms: number): number => bars.bottom - (ms / top) * (bars.bottom - bars.top);
   const title = titleOf(report);
   const parts = [
@@ -27,11 +36,9 @@ export function failoverPicture(report: FailoverReport): string {
     text(bars.left, 26, title, 'font-size="15" font-weight="bold"'),
     text(bars.left - 8, bars.top - 12, "ms", 'text-anchor="end"'),
     ...Array.from({ length: ticks + 1 }, (_, tick) => axis((top * tick) / ticks, y)),
-    ...rounds.map((round, at) => bar(round, at, rounds.length, y)),
-    text((bars.left + bars.right) / 2, bars.bottom + 36, "round, and the broker that failed", middle),
-    ...failoverPhases.map((name, at) => legend(at, colours[name], phaseTitles[name])),
-    legend(failoverPhases.length, gapColour, phaseTitles.gap),
-    ...distribution(report, y),
+    ...(rounds.length < report.rounds.length
+      ? delayChart(report.rounds, y)
+      : phaseChart({ ...report, rounds }, y)),
   ];
   const view = `viewBox="0 0 ${size.width} ${size.height}" width="${size.width}" height="${size.height}"`;
   const style = 'font-family="sans-serif" font-size="12" fill="#777"';
@@ -40,9 +47,48 @@ export function failoverPicture(report: FailoverReport): string {
 
 const middle = 'text-anchor="middle"';
 
-function titleOf({ kill, strike, rounds }: FailoverReport): string {
+function phaseChart(report: FailoverReport, y: (ms: number) => number): string[] {
+  const { rounds } = report;
+  return [
+    ...rounds.map((round, at) => bar(round, at, rounds.length, y)),
+    text((bars.left + bars.right) / 2, bars.bottom + 36, "round, and the broker that failed", middle),
+    ...failoverPhases.map((name, at) => legend(at, colours[name], phaseTitles[name])),
+    legend(failoverPhases.length, gapColour, phaseTitles.gap),
+    ...distribution(report, y),
+  ];
+}
+
+function delayChart(rounds: readonly Round[], y: (ms: number) => number): string[] {
+  const step = (spread.right - bars.left) / rounds.length;
+  const width = Math.min(40, step / 4);
+  const drawn = rounds.flatMap(({ number, delay }, at) => {
+    const centre = bars.left + step * (at + 0.5);
+    const boxes = delayBars.map(([key, name, colour], place) => {
+      const ms = delay![key];
+      const corner = `x="${n(centre + (place - 1.5) * width)}" y="${n(y(ms))}"`;
+      const box = `${corner} width="${n(width)}" height="${n(y(0) - y(ms))}"`;
+      return `<rect ${box} fill="${colour}"><title>${name} ${n(ms)} ms</title></rect>`;
+    });
+    const isLabelled = at % Math.ceil(rounds.length / 12) === 0;
+    return isLabelled ? [...boxes, text(centre, bars.bottom + 18, String(number), middle)] : boxes;
+  });
+  return [
+    ...drawn,
+    text((bars.left + spread.right) / 2, bars.bottom + 36, "time from send to consumer, by round", middle),
+    ...delayBars.map(([, name, colour], at) => legend(at, colour, name)),
+  ];
+}
+
+function titleOf({ kill, strike, rounds }: FailoverReport<Round>): string {
   const whom = /^\d+$/.test(kill) ? `broker ${kill}` : kill === "random" ? "a random broker" : `the ${kill}`;
-  const what = { kill: "kill -9 of", pause: "pause of", isolate: "isolation of", stop: "graceful stop of" };
+  const what = {
+    kill: "kill -9 of",
+    pause: "pause of",
+    isolate: "isolation of",
+    stop: "graceful stop of",
+    slow: "slow CPU of",
+    "slow-disk": "slow disk of",
+  };
   return `${what[strike]} ${whom}, ${rounds.length} round${rounds.length === 1 ? "" : "s"}`;
 }
 

@@ -20,7 +20,7 @@ const send = (message: FromPod): void => console.log(JSON.stringify(message));
 
 async function request(kind: PodAction, id: number): Promise<void> {
   answer = Promise.withResolvers();
-  send({ kind, id });
+  send({ kind, id, version: 2 });
   const error = await answer.promise;
   if (error !== null) throw new Error(error);
 }
@@ -39,6 +39,7 @@ async function run({ name, nodes, flags }: ReleaseAccess, plan: RunPlan): Promis
   };
   const report = await runFailovers(brokers, {
     ...plan,
+    flags,
     connection: connectionOf(flags),
     httpAccess: await httpAccessOf(flags),
     signal: interrupted.signal,

@@ -2,7 +2,8 @@
 import { placeFor } from "../../operations/canary/outage.ts";
 import { UsageError } from "../usage-error.ts";
 
-export type KillChoice = "leader" | "controller" | "follower" | "random" | number;
+export type BrokerChoice = "leader" | "controller" | "follower" | "random" | number;
+export type KillChoice = BrokerChoice | "consumer";
 
 export interface FailoverPlan {
   readonly victim: number;
@@ -15,24 +16,26 @@ const replicasMax = 3;
 /** Throws UsageError if the text is neither a role nor a broker id. */
 export function killChoice(text: string): KillChoice {
   if (text === "leader" || text === "controller" || text === "follower" || text === "random") return text;
+  if (text === "consumer") return text;
   if (/^\d{1,9}$/.test(text)) return Number(text);
   throw new UsageError(
-    `--kill is "${text}"; it should be leader, controller, follower, random or a broker's id`,
+    `--kill is "${text}"; it should be leader, controller, follower, random, consumer or a broker's id`,
   );
+}
+
+export function checkBrokerCount(count: number): void {
+  if (count < replicasMax)
+    throw new UsageError(`the cluster has ${count} broker(s); failover needs at least ${replicasMax}`);
 }
 
 /** `random` returns numbers in [0, 1). */
 export function planFailover(
-  choice: KillChoice,
+  choice: BrokerChoice,
   controller: number,
   brokers: readonly number[],
   random: () => number,
 ): FailoverPlan {
-  if (brokers.length < replicasMax) {
-    throw new UsageError(
-      `the cluster has ${brokers.length} broker(s); failover needs at least ${replicasMax}`,
-    );
-  }
+  checkBrokerCount(brokers.length);
   if (choice !== "random" && typeof choice !== "number") {
     const { victim, replicas } = placeFor(choice, controller, brokers);
     return { victim, replicas: replicas.slice(0, replicasMax) };

@@ -184,6 +184,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   failover: [
     "ottla failover --kill leader --rounds 3",
     "ottla failover --kill 2 --pause --data cluster",
+    "ottla failover --kill controller --slow-disk",
+    "ottla failover --kill consumer --rounds 1",
     "ottla failover --kill controller --helm events --namespace streams",
   ],
   "chaos kill": ["ottla chaos kill 2 --data cluster"],

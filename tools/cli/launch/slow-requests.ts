@@ -1,5 +1,5 @@
-// How other processes slow down a broker of a running `ottla dev`. They put a request into its folder, and the
-// launcher, which alone has a channel to the brokers, applies it and removes the file.
+// How other processes slow down a broker of a running `ottla dev`. They put a request into its folder, and
+// the launcher, which alone has a channel to the brokers, applies it and removes the file.
 import { randomUUID } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
