@@ -20,6 +20,7 @@ export {
 } from "./errors.ts";
 export type { ClientEvent } from "./events.ts";
 export type { Assignor, AssignorInput, AssignorMember } from "./group/assignors/assignor.ts";
+export { defaultDisconnectGraceMs } from "./group/group-options.ts";
 export { actionFor, actionForFailure, type ErrorAction } from "./group/membership.ts";
 export type { CommittedOffset, GroupMetadata, OffsetCommit } from "./group/offset-commit.ts";
 export { connectionFromProperties, isSecurityProperty } from "./options/client-properties.ts";

@@ -22,6 +22,8 @@ export interface RequestContext {
   readonly apiVersion: number;
   /** Cancelled when the client no longer waits; a waiting operation may then end early. */
   readonly signal: CancelSignal;
+  /** Undefined if the request did not come from a listener. */
+  readonly connection?: ClientConnection;
   /** A Produce clears the flag once its records are in the logs, and need no more of the memory budget. */
   readonly request?: { holdsMemory: boolean };
   /** For byte strings of the response: allocating a buffer for each costs more than filling it. */
@@ -111,6 +113,12 @@ export interface CancelSignal {
    * Calls `run` when the signal is cancelled, at once if it is. The returned function removes the listener.
    */
   onCancel(run: () => void): () => void;
+}
+
+/** The same object for all requests of a connection. It is cancelled when the connection ends. */
+export interface ClientConnection extends CancelSignal {
+  /** True after an orderly close from the client's side; false after a reset, or a close by the broker. */
+  readonly isClosedByClient: boolean;
 }
 
 /** Whether this broker accepts records, from clients and from the leaders that it follows. */

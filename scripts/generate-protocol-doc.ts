@@ -140,9 +140,11 @@ Old versions of Produce are advertised because librdkafka 2.0.2 and older compre
 ## Extensions
 
 The APIs from key 10000 on serve \`ottla mirror\`, and are advertised only to Ottla's client. That client also
-sends two fields with the tag 10000:
+sends fields with tags from 10000 on:
 
 - In Heartbeat version 4, the request asks for a heartbeat interval and the response returns it.
+- In JoinGroup and both heartbeats, a member states its \`disconnectGraceMs\`. The coordinator then asks for
+  an idle connection, whose end [reveals a crash](../guide/groups.md#crashed-members).
 - In OffsetCommit from version 8 and TxnOffsetCommit from version 3, each topic carries the id of the topic
   that the offsets were read from. If the name now belongs to another topic, its partitions get
   \`UNKNOWN_TOPIC_ID\`.

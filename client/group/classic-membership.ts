@@ -27,6 +27,7 @@ import {
   noAction,
 } from "./membership.ts";
 import type { OwnedPartitions } from "./owned-partitions.ts";
+import type { Presence } from "./presence.ts";
 import type { TopicLookup } from "./topic-lookup.ts";
 
 /** Time to the first heartbeat, which asks the broker for the interval. */
@@ -48,6 +49,7 @@ interface ClassicMembershipDeps {
   readonly env: ClientEnv;
   readonly cluster: Cluster;
   readonly coordinator: CoordinatorConnection;
+  readonly presence: Presence;
   readonly partitions: OwnedPartitions;
   readonly topics: TopicLookup;
   readonly state: ClassicMemberState;
@@ -179,6 +181,7 @@ export class ClassicMembership implements Membership {
 
   stop(): void {
     this.#isStopped = true;
+    this.#deps.presence.close();
     this.#lost.resolve();
     for (const signal of [this.#joinDue, this.#pause, this.#heartbeatDue, this.#topicCheckDue]) signal.wake();
   }
@@ -323,12 +326,15 @@ export class ClassicMembership implements Membership {
   }
 
   async #join(reason: string): Promise<JoinOutcome> {
-    const { coordinator, partitions } = this.#deps;
+    const { coordinator, partitions, presence } = this.#deps;
     const options = {
       timeoutMs: this.#joinTimeoutMs,
       versions: this.#times.groupInstanceId === null ? {} : { min: 5 },
     };
-    const body = (version: number) => this.#state.joinRequest(version, this.#topics, partitions.all, reason);
+    const body = (version: number) => ({
+      ...this.#state.joinRequest(version, this.#topics, partitions.all, reason),
+      disconnectGraceMs: presence.graceMs,
+    });
     const hadNoId = this.#state.memberId === "";
     const outcome = this.#state.joined(await coordinator.waitingRequest(apis.JoinGroup, body, options));
     // The first response may bring only a member id, to join with (KIP-394).
@@ -371,7 +377,7 @@ export class ClassicMembership implements Membership {
   }
 
   async #sendHeartbeats(): Promise<void> {
-    const { coordinator, env } = this.#deps;
+    const { coordinator, presence, env } = this.#deps;
     const { heartbeatIntervalMs, isIntervalGiven, sessionTimeoutMs, requestTimeoutMs } = this.#times;
     const timeoutMs = Math.min(requestTimeoutMs, Math.max(1_000, sessionTimeoutMs / 3));
     const backoff = coordinator.backoff();
@@ -384,8 +390,12 @@ export class ClassicMembership implements Membership {
       const { generationId } = this.#state;
       const sentAt = this.#now();
       const action = await catchAction(async () => {
-        const body = (version: number) => this.#state.heartbeatRequest(version, !isIntervalGiven);
+        const body = (version: number) => ({
+          ...this.#state.heartbeatRequest(version, !isIntervalGiven),
+          disconnectGraceMs: presence.graceMs,
+        });
         const response = await coordinator.request("group", apis.Heartbeat, body, { timeoutMs });
+        if (response.asksForPresence) presence.open(this.#state.memberId);
         const { heartbeatIntervalMs: preferredMs } = response;
         intervalMs = preferredMs > 0 ? Math.min(preferredMs, sessionTimeoutMs / 3) : heartbeatIntervalMs;
         delayMs = intervalMs;

@@ -21,6 +21,7 @@ import {
   type MembershipEvents,
 } from "./membership.ts";
 import type { OwnedPartitions } from "./owned-partitions.ts";
+import type { Presence } from "./presence.ts";
 import type { TopicLookup } from "./topic-lookup.ts";
 
 /** Until the broker has set the heartbeat interval. */
@@ -31,6 +32,7 @@ const nameRetryMs = 250;
 interface ConsumerMembershipDeps {
   readonly env: ClientEnv;
   readonly coordinator: CoordinatorConnection;
+  readonly presence: Presence;
   readonly partitions: OwnedPartitions;
   readonly topics: TopicLookup;
   readonly state: ConsumerMemberState;
@@ -139,6 +141,7 @@ export class ConsumerMembership implements Membership {
 
   stop(): void {
     this.#isStopped = true;
+    this.#deps.presence.close();
     this.#lost.resolve();
     for (const signal of [this.#heartbeatDue, this.#pause, this.#topicCheckDue]) signal.wake();
   }
@@ -207,12 +210,15 @@ export class ConsumerMembership implements Membership {
   }
 
   async #sendHeartbeat(): Promise<ErrorAction> {
-    const { coordinator, events, subscription } = this.#deps;
+    const { coordinator, presence, events, subscription } = this.#deps;
     const timeoutMs = Math.min(this.#times.requestTimeoutMs, Math.max(1_000, 2 * this.#intervalMs));
     const versions = subscription().kind === "brokerPattern" ? { min: 1 } : {};
     const before = this.#state.epoch;
     try {
-      const body = (version: number) => this.#state.heartbeat(version);
+      const body = (version: number) => ({
+        ...this.#state.heartbeat(version),
+        disconnectGraceMs: presence.graceMs,
+      });
       const api = apis.ConsumerGroupHeartbeat;
       const response = await coordinator.request("group", api, body, { timeoutMs, versions });
       const action = this.#state.handleResponse(response);
@@ -221,6 +227,7 @@ export class ConsumerMembership implements Membership {
       }
       if (action.kind !== "none") return action;
       this.#wasMember = true;
+      if (response.asksForPresence) presence.open(this.#state.memberId);
       if (response.heartbeatIntervalMs > 0) this.#intervalMs = response.heartbeatIntervalMs;
       if (this.#state.epoch !== before) events.joined({ assignor: null, isLeader: false, leaderId: null });
       events.confirmed();

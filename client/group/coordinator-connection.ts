@@ -15,6 +15,7 @@ import {
 import type { RequestBody, RequestOptions } from "../connection/connection.ts";
 import { asError, brokerError, ClientError } from "../errors.ts";
 import type { ConnectionOptions } from "../options/connection-options.ts";
+import { Presence } from "./presence.ts";
 
 /** How often a request that waits checks whether its broker is still the coordinator. */
 const checkEveryMs = 5_000;
@@ -53,6 +54,12 @@ export class CoordinatorConnection {
   backoff(): Backoff {
     const { retryBackoffMs: baseMs, retryBackoffMaxMs: maxMs } = this.#options;
     return new Backoff({ baseMs, maxMs }, this.#env.random);
+  }
+
+  /** For one membership, which has to close it. */
+  newPresence(graceMs: number): Presence {
+    const settings = { ...this.#options, onRequest: null };
+    return new Presence({ env: this.#env, settings, groupId: this.#key, find: () => this.find() }, graceMs);
   }
 
   /** Makes the next request look up the coordinator again. */

@@ -54,6 +54,12 @@ export interface GroupSettings {
    */
   readonly sessionTimeoutMs: number;
   /**
+   * An Ottla broker removes this member if it has closed its connections, as a crashed process does, and has
+   * not reconnected within this time, in ms. With 0, and on Apache Kafka, only the session timeout applies.
+   * @default null: 1,000, or 0 for a static member
+   */
+  readonly disconnectGraceMs: number | null;
+  /**
    * How long a rebalance waits for this member, in ms: until its current records are processed, offsets are
    * committed and listeners are done.
    * @default null: the same as `maxPollIntervalMs`
@@ -125,6 +131,7 @@ export const groupRules: OptionRules<GroupSettings> = {
   }),
   remoteAssignor: name,
   sessionTimeoutMs: whole(10, 86_400_000, 45_000),
+  disconnectGraceMs: nullOr((value) => whole(0, 86_400_000, 0).problem(value)),
   rebalanceTimeoutMs: nullOr((value) => whole(10, 2_147_483_647, 1).problem(value)),
   heartbeatIntervalMs: nullOr((value) => whole(1, 3_600_000, 1).problem(value)),
   maxPollIntervalMs: whole(10, 2_147_483_647, 300_000),
@@ -161,6 +168,14 @@ export function checkGroupOptions(settings: GroupSettings): void {
 /** The classic protocol's heartbeat interval, until a broker requests a different one. */
 export function classicHeartbeatIntervalOf({ heartbeatIntervalMs, sessionTimeoutMs }: GroupSettings): number {
   return heartbeatIntervalMs ?? Math.min(3_000, Math.ceil(sessionTimeoutMs / 3));
+}
+
+export const defaultDisconnectGraceMs = 1_000;
+
+/** No later process returns with a generated instance id, so there is nothing to wait for. */
+export function disconnectGraceOf(settings: GroupSettings, isInstanceIdGenerated: boolean): number {
+  const mayReturn = settings.groupInstanceId !== null && !isInstanceIdGenerated;
+  return settings.disconnectGraceMs ?? (mayReturn ? 0 : defaultDisconnectGraceMs);
 }
 
 export function rebalanceTimeoutOf(settings: GroupSettings): number {

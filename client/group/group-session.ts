@@ -27,6 +27,7 @@ import { CoordinatorConnection } from "./coordinator-connection.ts";
 import { offsetCommittedByCopy } from "./copied-metadata.ts";
 import {
   classicHeartbeatIntervalOf,
+  disconnectGraceOf,
   patternOf,
   rebalanceTimeoutOf,
   type Subscription,
@@ -481,6 +482,9 @@ export class GroupSession {
         env,
         cluster,
         coordinator: this.#coordinator,
+        presence: this.#coordinator.newPresence(
+          disconnectGraceOf(settings, this.#deps.isInstanceIdGenerated),
+        ),
         partitions: this.partitions,
         topics: this.#topics,
         state,
@@ -510,6 +514,7 @@ export class GroupSession {
       {
         env,
         coordinator: this.#coordinator,
+        presence: this.#coordinator.newPresence(disconnectGraceOf(settings, isInstanceIdGenerated)),
         partitions: this.partitions,
         topics: this.#topics,
         state: new ConsumerMemberState(randomUuid(env.random), { ...own, isInstanceIdGenerated }),

@@ -9,6 +9,8 @@ export interface CoordinatorSettings {
   readonly sessionTimeoutMinMs: number;
   /** group.max.session.timeout.ms */
   readonly sessionTimeoutMaxMs: number;
+  /** ottla.group.disconnect.grace.ms */
+  readonly disconnectGraceMs: number;
   /** group.max.size */
   readonly groupSizeMax: number;
   /** group.consumer.session.timeout.ms */

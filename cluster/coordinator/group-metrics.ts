@@ -5,6 +5,8 @@ import type { GroupImage } from "./state/group-image.ts";
 
 const loadMsBuckets = [1, 5, 20, 100, 500, 1_000, 5_000, 20_000];
 
+export type RemovalReason = "disconnected" | "session_timeout" | "rebalance_timeout";
+
 interface ObservedGroups {
   /** Reflects committed records only. */
   groups(): Iterable<GroupImage>;
@@ -15,6 +17,7 @@ interface ObservedGroups {
 export class GroupMetrics {
   readonly #rebalances: Counter;
   readonly #expired: Counter;
+  readonly #removed: Counter;
   readonly #loadedRecords: Counter;
   readonly #loadMs: Histogram;
 
@@ -23,6 +26,8 @@ export class GroupMetrics {
     const counter = (name: string, help: string): Counter => metrics.counter(`${name}_total`, help);
     this.#rebalances = counter(`${kafka}group_completed_rebalance_count`, "Completed rebalances");
     this.#expired = counter(`${kafka}offset_expiration_count`, "Committed offsets that expired");
+    const removedHelp = "Members that were removed from their groups without leaving";
+    this.#removed = metrics.counter("ottla_groups_members_removed_total", removedHelp, ["reason"]);
     const recordsHelp = "Records read while loading partitions of __consumer_offsets";
     this.#loadedRecords = counter("ottla_groups_loaded_records", recordsHelp);
     const loadHelp = "Duration of loading one partition of __consumer_offsets, ms";
@@ -36,6 +41,10 @@ export class GroupMetrics {
 
   countRebalance(): void {
     this.#rebalances.add(1);
+  }
+
+  countRemoval(reason: RemovalReason): void {
+    this.#removed.add(1, { reason });
   }
 
   countExpired(offsetCount: number): void {

@@ -6,6 +6,7 @@ import { consumerProtocolType } from "../../proto/kafka/consumer-protocol.ts";
 import { ClassicHandler } from "./classic/classic-handler.ts";
 import { ConsumerHandler } from "./consumer/consumer-handler.ts";
 import { consumerGroupStateOf, deleteConsumerGroup, describeConsumerGroup } from "./consumer/describe.ts";
+import { CrashWatch } from "./crash-watch.ts";
 import { type GroupContext, GroupStore } from "./group-store.ts";
 import { OffsetHandler } from "./offsets/offset-handler.ts";
 import { deleteAllOffsets } from "./offsets/offsets.ts";
@@ -27,6 +28,7 @@ export class GroupShard implements Shard {
   readonly consumer: ConsumerHandler;
   readonly share: ShareHandler;
   readonly offsets: OffsetHandler;
+  readonly crashes: CrashWatch;
   readonly #context: GroupContext;
 
   constructor(
@@ -48,6 +50,7 @@ export class GroupShard implements Shard {
         this.classic.unload();
         this.consumer.unload();
         this.share.unload();
+        this.crashes.unload();
       },
       onEnded: events.onEnded,
     });
@@ -55,16 +58,23 @@ export class GroupShard implements Shard {
     this.consumer = new ConsumerHandler(this.store, this.classic, context);
     this.share = new ShareHandler(this.store, this.classic, context);
     this.offsets = new OffsetHandler(this.store, this.classic, context);
+    this.crashes = new CrashWatch(this, context);
   }
 
   tick(): void {
     this.classic.tick();
     this.consumer.tick();
     this.share.tick();
+    this.crashes.tick();
   }
 
   get hasDeadlines(): boolean {
-    return this.classic.hasDeadlines || this.consumer.hasDeadlines || this.share.hasDeadlines;
+    return (
+      this.classic.hasDeadlines ||
+      this.consumer.hasDeadlines ||
+      this.share.hasDeadlines ||
+      this.crashes.hasDeadlines
+    );
   }
 
   /** For the requests that would make a consumer group of this id. */

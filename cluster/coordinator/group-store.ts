@@ -6,7 +6,7 @@ import type { Log } from "../../base/ports/log.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { MetadataImage } from "../metadata/image.ts";
 import type { CoordinatorSettings } from "./coordinator-settings.ts";
-import type { GroupMetrics } from "./group-metrics.ts";
+import type { GroupMetrics, RemovalReason } from "./group-metrics.ts";
 import type { LoadTurns } from "./shard/load-turns.ts";
 import type { PacedClock } from "./shard/paced-clock.ts";
 import type { LedLog } from "./shard/partition-journal.ts";
@@ -30,6 +30,23 @@ export interface GroupContext {
   /** The members of all groups on this broker. */
   memberCount(): number;
   image(): MetadataImage;
+}
+
+const removalTexts: Readonly<Record<RemovalReason, string>> = {
+  disconnected: "it closed its connections and did not reconnect",
+  session_timeout: "it sent no heartbeat within its session timeout",
+  rebalance_timeout: "it did not complete a rebalance in time",
+};
+
+export function reportRemoval(
+  { log, metrics }: GroupContext,
+  group: string,
+  { memberId, clientId, clientHost }: { memberId: string; clientId: string; clientHost: string },
+  reason: RemovalReason,
+): void {
+  metrics.countRemoval(reason);
+  const text = `removed a member from its group: ${removalTexts[reason]}`;
+  log.info({ group, member: memberId, clientId, clientHost, reason }, text);
 }
 
 type ShardRecord = WrittenRecord | TransactionEndRecord;

@@ -1,4 +1,4 @@
-// core: the settings of share groups. The metadata holds the values that were set for a group, which need not
+// core: the settings of groups. The metadata holds the values that were set for a group, which need not
 // exist. Each broker adds its own defaults and bounds. Bounds can change after a value was stored, so they
 // are applied again whenever it is read.
 //
@@ -36,6 +36,15 @@ export const groupConfigNames = {
   deadLetterTopic: "errors.deadletterqueue.topic.name",
   deadLetterCopiesRecord: "errors.deadletterqueue.copy.record.enable",
 } as const satisfies Record<keyof ShareGroupSettings, string>;
+
+/** The only setting of classic and consumer groups. The brokers' default has the same name. */
+export const disconnectGraceConfig = "ottla.group.disconnect.grace.ms";
+
+/** Null if the group has no value of its own. */
+export function groupDisconnectGraceMs(image: MetadataImage, groupId: string): number | null {
+  const graceMs = Number(image.configs.get(`group:${groupId}`)?.get(disconnectGraceConfig) ?? -1);
+  return graceMs >= 0 ? graceMs : null;
+}
 
 /** The topic setting that lets brokers write dead letters to a topic. */
 export const deadLetterTopicConfig = "errors.deadletterqueue.group.enable";

@@ -76,6 +76,8 @@ export class Election {
       assignors: [assignorOf(deps)],
       autoCommit: false,
       sessionTimeoutMs,
+      // A leader that is cut off may still be writing.
+      disconnectGraceMs: 0,
       rebalanceTimeoutMs: sessionTimeoutMs,
       heartbeatIntervalMs: 1_000,
     });

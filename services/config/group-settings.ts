@@ -24,6 +24,13 @@ export const groupSettings = [
     "1800000",
     "The maximum session timeout that a member of a classic group may request.",
   ),
+  setting(
+    "ottla.group.disconnect.grace.ms",
+    int(0),
+    "0",
+    "Removes a consumer of another Kafka client this long after it has closed its connections. Use at " +
+      "least twice its heartbeat interval. 0 waits for the session timeout.",
+  ),
   setting("group.max.size", int(1), intMaxText, "The maximum number of members in a classic group."),
   setting(
     "group.coordinator.rebalance.protocols",

@@ -1,6 +1,7 @@
 // core: the tables of the settings of share groups: those of one group, and the broker's defaults and bounds.
 import {
   defaultShareBrokerSettings as defaults,
+  disconnectGraceConfig,
   groupConfigNames as names,
   parseOffsetReset,
   type ShareBrokerSettings,
@@ -172,6 +173,13 @@ export function groupDefinitions({
       "false",
       "Whether dead letters include the key and value.",
     ),
+    setting(
+      disconnectGraceConfig,
+      int(-1),
+      "-1",
+      "For consumer groups: overrides the brokers' value, unless it is -1. It also raises the grace period " +
+        "of Ottla's clients, and 0 turns theirs off.",
+    ),
   ];
   return new Map(all.map((one) => [one.name, one]));
 }
@@ -189,5 +197,5 @@ export function whyNotForGroups(name: string): string | null {
   const refused = `${name.slice(0, 100)} is not supported`;
   if (name.startsWith("streams.")) return `${refused}: Ottla has no streams groups`;
   if (!name.startsWith("consumer.")) return null;
-  return `${refused}: only share groups have their own settings; use the brokers' group.consumer.* settings`;
+  return `${refused}: use the brokers' group.consumer.* settings`;
 }

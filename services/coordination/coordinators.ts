@@ -31,6 +31,7 @@ export function coordinatorSettingsOf({
     initialRebalanceDelayMs: values.need("group.initial.rebalance.delay.ms"),
     sessionTimeoutMinMs: values.need("group.min.session.timeout.ms"),
     sessionTimeoutMaxMs: values.need("group.max.session.timeout.ms"),
+    disconnectGraceMs: values.need("ottla.group.disconnect.grace.ms"),
     groupSizeMax: values.need("group.max.size"),
     consumerSessionTimeoutMs: values.need("group.consumer.session.timeout.ms"),
     consumerHeartbeatIntervalMs: values.need("group.consumer.heartbeat.interval.ms"),

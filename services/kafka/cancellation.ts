@@ -1,8 +1,9 @@
 // core: tells the waiting requests of a connection that their client has gone.
-import type { CancelSignal } from "../../proto/broker-api.ts";
+import type { ClientConnection } from "../../proto/broker-api.ts";
 
-export class Cancellation implements CancelSignal {
+export class Cancellation implements ClientConnection {
   cancelled = false;
+  isClosedByClient = false;
   readonly #listeners = new Set<() => void>();
 
   onCancel(run: () => void): () => void {

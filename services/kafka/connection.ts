@@ -126,6 +126,7 @@ export class KafkaConnection {
   #isBlocked = false;
   #isFlushPlanned = false;
   #isDraining = false;
+  #isDestroyed = false;
   /** The socket has closed, but Produce requests may still wait. */
   #hasClientLeft = false;
   #giveUp: Timer | null = null;
@@ -161,7 +162,7 @@ export class KafkaConnection {
     this.socket.start({
       onData: (chunk) => this.#received(chunk),
       onDrain: () => this.#drained(),
-      onClose: () => this.#socketClosed(),
+      onClose: (error) => this.#socketClosed(error),
     });
   }
 
@@ -182,6 +183,7 @@ export class KafkaConnection {
   }
 
   destroy(): void {
+    this.#isDestroyed = true;
     this.#waiting.length = 0;
     if (this.#hasClientLeft) this.#closed();
     else this.socket.destroy();
@@ -204,6 +206,7 @@ export class KafkaConnection {
     const text = `closing a client connection: it has stopped ${stopped}, and others need the memory`;
     this.#log("warn", { reason: "stalled" }, text);
     this.#context.metrics.connectionsBroken.add(1, { reason: "stalled" });
+    this.#isDestroyed = true;
     this.socket.destroy();
   }
 
@@ -343,6 +346,7 @@ export class KafkaConnection {
       listenerName: this.#listenerName,
       apiVersion: head.apiVersion,
       signal: this.#signal,
+      connection: this.#signal,
       request: started,
       responseBuffers: started.lent ?? undefined,
       quota: quota ?? undefined,
@@ -526,7 +530,8 @@ export class KafkaConnection {
     this.#respond(started, "close");
   }
 
-  #socketClosed(): void {
+  #socketClosed(error: Error | null): void {
+    this.#signal.isClosedByClient = error === null && !this.#isDraining && !this.#isDestroyed;
     const isLoggedIn = this.#session.loginFrameBytesMax === null;
     const produces = this.#waiting.splice(0).filter(isFireAndForget);
     if (isLoggedIn) for (const frame of produces) this.#waiting.push(frame);

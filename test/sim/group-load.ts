@@ -21,6 +21,8 @@ export const groupTopic = "grouped";
 const outstandingMax = 100;
 /** A member that takes longer than this to close counts as hanging. */
 const closeWithinMs = 40_000;
+/** Until a new member has its presence connection, a request that times out looks like a crash. */
+const heartbeatsUntilSettled = 4;
 
 export interface GroupLoadOptions {
   readonly seed: string;
@@ -46,6 +48,8 @@ interface Member {
   life: number;
   /** The highest generation of its current consumer. */
   generation: number;
+  /** The heartbeats that were accepted for its current id, and when there were enough to count as settled. */
+  session: { readonly memberId: string; heartbeats: number; settledMs: number } | null;
 }
 
 export class GroupLoad {
@@ -79,6 +83,7 @@ export class GroupLoad {
           consumer: null,
           life: 0,
           generation: -1,
+          session: null,
         });
       }
     }
@@ -154,11 +159,13 @@ export class GroupLoad {
       if (!machine.isUp) machine.start();
       const life = this.#begin(member);
       await this.#until(() => this.#isDone(member.group), this.#isOver ? 1_000 : random.between(200, 4_000));
+      this.#checkNotRemoved(member);
       if (this.#isOver) {
         await this.#until(() => this.#isDone(member.group) || member.life !== life, 200);
         if (!this.#isDone(member.group) && member.life === life && member.consumer !== null) continue;
       } else if (random.chance(0.4)) {
         machine.pause(random.between(50, random.pick([500, 3_000, 6_000])));
+        if (this.#random.chance(0.5)) this.#options.world.fabric.reset(machine.name, "*");
         continue;
       } else if (random.chance(0.5)) {
         this.crashes++;
@@ -209,9 +216,18 @@ export class GroupLoad {
       autoCommit: group.commits === "auto",
       autoCommitIntervalMs: random.pick([100, 500]),
       onAssigned: (partitions) => this.#assigned(member, consumer, partitions),
+      onLost: () => {
+        if (member.life !== life) return;
+        this.#checkNotRemoved(member);
+        member.session = null;
+      },
+      onActivity: (activity) => {
+        if (activity.kind === "heartbeat" && member.life === life) this.#confirmed(member, activity.memberId);
+      },
     });
     member.consumer = consumer;
     member.generation = -1;
+    member.session = null;
     this.#read(member, consumer, life).catch((error: unknown) => {
       if (error instanceof RevokedError || member.life !== life) return;
       if (error instanceof Violation) this.#options.onViolation(error);
@@ -221,6 +237,28 @@ export class GroupLoad {
       void consumer.close();
     });
     return life;
+  }
+
+  #confirmed(member: Member, memberId: string): void {
+    if (member.session?.memberId !== memberId)
+      member.session = { memberId, heartbeats: 0, settledMs: Number.POSITIVE_INFINITY };
+    if (++member.session.heartbeats === heartbeatsUntilSettled)
+      member.session.settledMs = this.#options.world.scheduler.nowMs;
+  }
+
+  #checkNotRemoved({ name, consumer, session }: Member): void {
+    if (consumer === null || session === null) return;
+    const { world, checks, onViolation } = this.#options;
+    const removal = world.logs.lines.find(
+      ({ timeMs, fields }) =>
+        timeMs > session.settledMs && fields.reason === "disconnected" && fields.member === session.memberId,
+    );
+    try {
+      const describe = (): string => `${removal?.node} removed ${name} at ${removal?.timeMs} ms`;
+      checks.hold("groups: no live member is taken for crashed", removal === undefined, describe);
+    } catch (error) {
+      onViolation(error);
+    }
   }
 
   async #assigned(
@@ -284,6 +322,7 @@ export class GroupLoad {
   async #close(member: Member): Promise<void> {
     const { consumer, machine, name } = member;
     if (consumer === null || !machine.isUp) return;
+    member.session = null;
     let isClosed = false;
     void consumer.close().then(() => {
       isClosed = true;

@@ -55,6 +55,7 @@ export const invariants = [
   "groups: an acknowledged commit is not lost",
   "groups: an accepted commit carries the current generation",
   "groups: a member closes within a bounded time",
+  "groups: no live member is taken for crashed",
 
   // Transactions.
   "transactions: a reader of committed records sees all of a transaction or nothing",

@@ -6,9 +6,13 @@ import type { ConsumerParts } from "./consumer-parts.ts";
 
 export type Joined = Extract<ClientEvent, { kind: "groupJoined" }>;
 
+/** A little less than kafkajs' default interval, so that no heartbeat at that pace is left out. */
+const heartbeatEventMs = 2_750;
+
 export class GroupReports {
   readonly #parts: ConsumerParts;
   #joinStartMs = Date.now();
+  #lastHeartbeatMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ConsumerParts) {
     this.#parts = parts;
@@ -16,7 +20,10 @@ export class GroupReports {
 
   readonly activity = (activity: ConsumerActivity): void => {
     if (activity.kind !== "heartbeat") return;
-    const { events, options } = this.#parts;
+    const { events, options, link } = this.#parts;
+    const nowMs = link.env.clock.monotonicMs();
+    if (options.heartbeatInterval === undefined && nowMs - this.#lastHeartbeatMs < heartbeatEventMs) return;
+    this.#lastHeartbeatMs = nowMs;
     const { memberId, generationOrMemberEpoch: groupGenerationId } = activity;
     events.emit("HEARTBEAT", { groupId: options.groupId, memberId, groupGenerationId });
   };
@@ -25,6 +32,7 @@ export class GroupReports {
     const { events, logger, options } = this.#parts;
     const facts = { groupId: options.groupId, memberId };
     this.#joinStartMs = Date.now();
+    this.#lastHeartbeatMs = Number.NEGATIVE_INFINITY;
     logger.warn("The group is rebalancing, re-joining", facts);
     events.emit("REBALANCING", facts);
   }

@@ -16,6 +16,7 @@ const idleWaitMs = 500;
 export function nativeOptions(config: ConsumerConfig) {
   const sessionTimeoutMs = clamp(config.sessionTimeout, 10, 86_400_000, 30_000);
   const rebalanceTimeoutMs = clamp(config.rebalanceTimeout, 10, int32Max - 10_000, 60_000);
+  const intervalMaxMs = Math.min(3_600_000, Math.ceil(sessionTimeoutMs / 2));
   const minBytes = clamp(config.minBytes, 0, 100 * mebibyte, 1);
   const maxWaitMs = clamp(config.maxWaitTimeInMs, 0, minBytes > 1 ? 600_000 : idleWaitMs, 5_000);
   return {
@@ -24,12 +25,11 @@ export function nativeOptions(config: ConsumerConfig) {
     autoCommit: false,
     sessionTimeoutMs,
     rebalanceTimeoutMs,
-    heartbeatIntervalMs: clamp(
-      config.heartbeatInterval,
-      1,
-      Math.min(3_600_000, Math.ceil(sessionTimeoutMs / 2)),
-      3_000,
-    ),
+    // A member learns of a rebalance from its next heartbeat, so by default the broker sets the interval.
+    heartbeatIntervalMs:
+      config.heartbeatInterval === undefined
+        ? null
+        : clamp(config.heartbeatInterval, 1, intervalMaxMs, 3_000),
     maxPollIntervalMs: Math.max(stuckAfterMs, sessionTimeoutMs, rebalanceTimeoutMs),
     minBytes: Math.max(1, minBytes),
     maxWaitMs: minBytes === 0 ? 0 : maxWaitMs,

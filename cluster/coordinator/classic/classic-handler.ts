@@ -6,7 +6,7 @@
 // a group is proposed in the same turn as the step that produced it, so records are in step order.
 import { limits } from "../../../base/limits.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
-import type { GroupContext, GroupStore } from "../group-store.ts";
+import { type GroupContext, type GroupStore, reportRemoval } from "../group-store.ts";
 import { DeadlineQueue } from "../shard/deadline-queue.ts";
 import type { ClassicGroupImage, MemberProtocols } from "../state/group-image.ts";
 import {
@@ -84,8 +84,22 @@ export class ClassicHandler {
     for (;;) {
       const group = this.#deadlines.takeDue(nowMs);
       if (group === null) return;
-      this.#step(group, () => passTime(group, this.#time()));
+      const time = this.#time();
+      const before = [...group.members.values()];
+      this.#step(group, () => passTime(group, time));
+      for (const member of before) {
+        if (group.members.has(member.memberId)) continue;
+        const reason = member.deadlineMs <= time.nowMs ? "session_timeout" : "rebalance_timeout";
+        reportRemoval(this.#context, group.groupId, member, reason);
+      }
     }
+  }
+
+  /** The id may also be one that was handed out, but not yet used to join. */
+  removeCrashed(groupId: string, memberId: string): void {
+    const member = this.findActive(groupId)?.members.get(memberId);
+    this.leave(groupId, [{ memberId, groupInstanceId: null }]);
+    if (member !== undefined) reportRemoval(this.#context, groupId, member, "disconnected");
   }
 
   get hasDeadlines(): boolean {
@@ -155,6 +169,11 @@ export class ClassicHandler {
     if (classic.members.length > 0) return this.#loadGroup(groupId, classic);
     // Not cached, because an administrator may inspect thousands of empty groups.
     return ClassicGroup.load(groupId, classic, this.#time().nowMs, this.#context.settings);
+  }
+
+  /** Null unless the group has members or soon will. */
+  findActive(groupId: string): ClassicGroup | null {
+    return this.#groups.get(groupId) ?? null;
   }
 
   /** Groups that have members or soon will. */

@@ -211,12 +211,12 @@ export function decideClassicSync(
 }
 
 /** The coordinator adds the heartbeat interval. */
-export type ClassicHeartbeatReply = Omit<ResponseOf<"Heartbeat">, "heartbeatIntervalMs">;
+export type ClassicHeartbeatReply = Omit<ResponseOf<"Heartbeat">, "heartbeatIntervalMs" | "asksForPresence">;
 
 /** Throws UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION. */
 export function decideClassicHeartbeat(
   group: ConsumerGroup,
-  request: Omit<RequestOf<"Heartbeat">, "asksForInterval">,
+  request: Omit<RequestOf<"Heartbeat">, "asksForInterval" | "disconnectGraceMs" | "isPresence">,
 ): ConsumerDecision<ClassicHeartbeatReply> {
   const { member, classic } = requireClassicMember(group, request);
   const { memberId, rebalanceTimeoutMs } = member;

@@ -1,5 +1,6 @@
 // core: the input and the result of decisions on groups of the consumer protocol (KIP-848), and the draft of
 // a group that they change.
+import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { Moment } from "../../machine/state-machine.ts";
 import type { MetadataImage } from "../../metadata/image.ts";
 import type { CoordinatorSettings } from "../coordinator-settings.ts";
@@ -204,3 +205,7 @@ export function tombstonesFor(groupId: string, { members, regexes }: ConsumerGro
     { kind: "groupEpoch", groupId, value: null },
   ];
 }
+
+/** Without the fields about connections, which CrashWatch handles. */
+export type HeartbeatRequest = Omit<RequestOf<"ConsumerGroupHeartbeat">, "disconnectGraceMs">;
+export type HeartbeatReply = Omit<ResponseOf<"ConsumerGroupHeartbeat">, "asksForPresence">;

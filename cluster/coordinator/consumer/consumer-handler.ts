@@ -5,7 +5,8 @@ import { BrokerError } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { ClassicHandler } from "../classic/classic-handler.ts";
 import type { CoordinatorSettings } from "../coordinator-settings.ts";
-import type { GroupContext, GroupStore } from "../group-store.ts";
+import type { RemovalReason } from "../group-metrics.ts";
+import { type GroupContext, type GroupStore, reportRemoval } from "../group-store.ts";
 import {
   type ConsumerGroupImage,
   type GroupImage,
@@ -23,6 +24,8 @@ import {
 import {
   type ConsumerContext,
   type ConsumerDecision,
+  type HeartbeatReply,
+  type HeartbeatRequest,
   type RequestSender,
   type TimerChange,
   tombstonesFor,
@@ -73,7 +76,7 @@ export class ConsumerHandler {
     for (;;) {
       const expired = this.#timers.takeExpired(nowMs);
       if (expired === null) return;
-      this.#expire(expired);
+      this.#expire(expired, expired.kind === "session" ? "session_timeout" : "rebalance_timeout");
     }
   }
 
@@ -91,11 +94,19 @@ export class ConsumerHandler {
     if (this.hasDeadlines) pacedClock.run();
   }
 
-  #expire(expired: MemberTimer): void {
+  removeCrashed(groupId: string, memberId: string): void {
+    this.#expire({ groupId, memberId, kind: "session", memberEpoch: -1 }, "disconnected");
+  }
+
+  #expire(expired: Omit<MemberTimer, "dueMs">, reason: RemovalReason): void {
     const { groupId, memberId, kind: timer, memberEpoch } = expired;
-    const removed = this.#decide(groupId, noSender, (group, context) =>
-      expireMember(group, { memberId, timer, memberEpoch }, context),
-    );
+    const removed = this.#decide(groupId, noSender, (group, context) => {
+      const decision = expireMember(group, { memberId, timer, memberEpoch }, context);
+      const member = decision.records.length > 0 ? group?.consumer?.members.get(memberId) : undefined;
+      return { ...decision, reply: member };
+    }).then((member) => {
+      if (member !== undefined) reportRemoval(this.#context, groupId, member, reason);
+    });
     removed.catch((error: unknown) => {
       if (!(error instanceof BrokerError)) throw error;
       if (!this.#store.group(groupId)?.consumer?.members.has(memberId)) return;
@@ -105,10 +116,7 @@ export class ConsumerHandler {
 
   // ---- Requests. All reject with BrokerError. ----
 
-  heartbeat(
-    request: RequestOf<"ConsumerGroupHeartbeat">,
-    sender: RequestSender,
-  ): Promise<ResponseOf<"ConsumerGroupHeartbeat">> {
+  heartbeat(request: HeartbeatRequest, sender: RequestSender): Promise<HeartbeatReply> {
     return this.#decide(request.groupId, sender, (group, context) =>
       decideHeartbeat(group, request, context),
     );

@@ -4,7 +4,6 @@
 // Source: KIP-848; org.apache.kafka.coordinator.group.GroupMetadataManager
 
 import { BrokerError } from "../../../proto/errors.ts";
-import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import { hasCopiedOffsets } from "../offsets/copied-offsets.ts";
 import {
   type ConsumerGroupImage,
@@ -18,6 +17,8 @@ import {
   type ConsumerDecision,
   ConsumerDraft,
   type Conversion,
+  type HeartbeatReply as Reply,
+  type HeartbeatRequest as Request,
 } from "./consumer-draft.ts";
 import { upgradeGroup } from "./conversion.ts";
 import { leaveByHeartbeat } from "./leave.ts";
@@ -40,9 +41,6 @@ import { normalizeNames } from "./subscriptions.ts";
 
 /** The interval for a member that is waiting for others' partitions, which may become free at any moment. */
 const waitingIntervalMs = 200;
-
-type Request = RequestOf<"ConsumerGroupHeartbeat">;
-type Reply = ResponseOf<"ConsumerGroupHeartbeat">;
 
 /**
  * Throws INVALID_REQUEST, UNSUPPORTED_ASSIGNOR, INVALID_REGULAR_EXPRESSION, GROUP_MAX_SIZE_REACHED,

@@ -3,7 +3,6 @@
 // computes the new target assignment, once for all members that left in between.
 //
 // Source: KIP-848, "Leaving the group", "Static Membership"
-import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import {
   type ConsumerGroupImage,
   type ConsumerMember,
@@ -15,6 +14,8 @@ import {
   type ConsumerContext,
   type ConsumerDecision,
   ConsumerDraft,
+  type HeartbeatRequest,
+  type HeartbeatReply as Reply,
   replyOnly,
   type TimerChange,
 } from "./consumer-draft.ts";
@@ -23,12 +24,10 @@ import { noConsumerGroup, requireMember, staticLeavingEpoch } from "./members.ts
 import { updateTopics } from "./membership.ts";
 import { updateRegexes } from "./regexes.ts";
 
-type Reply = ResponseOf<"ConsumerGroupHeartbeat">;
-
 /** Throws GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID. */
 export function leaveByHeartbeat(
   group: GroupImage | null,
-  request: RequestOf<"ConsumerGroupHeartbeat">,
+  request: HeartbeatRequest,
   context: ConsumerContext,
 ): ConsumerDecision<Reply> {
   const { groupId, memberEpoch } = request;

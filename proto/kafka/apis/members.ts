@@ -61,6 +61,7 @@ export const JoinGroup = defineApi("JoinGroup", {
       field("metadata", "bytes", "0+"),
     ]),
     field("reason", "string", "8+; null 8+; = null; ignorable"),
+    field("disconnectGraceMs", "int32", "6+; tag 10001; ignorable; = -1"),
   ],
   response: [
     field("throttleTimeMs", "int32", "2+; ignorable"),
@@ -114,8 +115,12 @@ export const SyncGroup = defineApi("SyncGroup", {
 });
 
 /**
- * The tagged fields with number 10000 are Ottla's own: a client that sets `asksForInterval` gets the interval
+ * The tagged fields from 10000 on are Ottla's own: a client that sets `asksForInterval` gets the interval
  * in which the broker wants its heartbeats. Clients and brokers skip the tags that they do not know.
+ *
+ * With `disconnectGraceMs`, a member asks to be removed that long after its connections have closed, or with
+ * 0 only after its session timeout. The coordinator then `asksForPresence`: an idle connection, on which the
+ * member of either protocol sends a Heartbeat with `isPresence`. That request renews no session.
  */
 export const Heartbeat = defineApi("Heartbeat", {
   key: 12,
@@ -128,11 +133,14 @@ export const Heartbeat = defineApi("Heartbeat", {
     field("memberId", "string", "0+"),
     field("groupInstanceId", "string", "3+; null 3+; = null"),
     field("asksForInterval", "bool", "4+; tag 10000; ignorable; = false"),
+    field("disconnectGraceMs", "int32", "4+; tag 10001; ignorable; = -1"),
+    field("isPresence", "bool", "4+; tag 10002; ignorable; = false"),
   ],
   response: [
     field("throttleTimeMs", "int32", "1+; ignorable"),
     field("errorCode", "int16", "0+"),
     field("heartbeatIntervalMs", "int32", "4+; tag 10000; ignorable; = 0"),
+    field("asksForPresence", "bool", "4+; tag 10001; ignorable; = false"),
   ],
   errorResponse: (_, { code }) => ({ errorCode: code }),
 });
@@ -182,6 +190,7 @@ export const ConsumerGroupHeartbeat = defineApi("ConsumerGroupHeartbeat", {
       field("topicId", "uuid", "0+"),
       field("partitions", "[]int32", "0+"),
     ]),
+    field("disconnectGraceMs", "int32", "0+; tag 10001; ignorable; = -1"),
   ],
   response: [
     field("throttleTimeMs", "int32", "0+"),
@@ -196,6 +205,7 @@ export const ConsumerGroupHeartbeat = defineApi("ConsumerGroupHeartbeat", {
         field("partitions", "[]int32", "0+"),
       ]),
     ]),
+    field("asksForPresence", "bool", "0+; tag 10001; ignorable; = false"),
   ],
   errorResponse: ({ memberId }, { code, message }) => ({
     errorCode: code,

@@ -517,6 +517,8 @@ export interface JoinGroupRequest {
   protocols: JoinGroupRequestJoinGroupRequestProtocol[];
   /** Versions 8+. Default null. */
   reason: string | null;
+  /** Versions 6+. Default -1. */
+  disconnectGraceMs: number;
 }
 
 export interface JoinGroupRequestJoinGroupRequestProtocol {
@@ -554,6 +556,10 @@ export interface HeartbeatRequest {
   groupInstanceId: string | null;
   /** Versions 4+. Default false. */
   asksForInterval: boolean;
+  /** Versions 4+. Default -1. */
+  disconnectGraceMs: number;
+  /** Versions 4+. Default false. */
+  isPresence: boolean;
 }
 
 export interface HeartbeatResponse {
@@ -562,6 +568,8 @@ export interface HeartbeatResponse {
   errorCode: number;
   /** Versions 4+. Default 0. */
   heartbeatIntervalMs: number;
+  /** Versions 4+. Default false. */
+  asksForPresence: boolean;
 }
 
 export interface LeaveGroupRequest {
@@ -1993,6 +2001,7 @@ export interface ConsumerGroupHeartbeatRequest {
   subscribedTopicRegex: string | null;
   serverAssignor: string | null;
   topicPartitions: ConsumerGroupHeartbeatRequestTopicPartitions[] | null;
+  disconnectGraceMs: number;
 }
 
 export interface ConsumerGroupHeartbeatRequestTopicPartitions {
@@ -2008,6 +2017,7 @@ export interface ConsumerGroupHeartbeatResponse {
   memberEpoch: number;
   heartbeatIntervalMs: number;
   assignment: ConsumerGroupHeartbeatResponseAssignment | null;
+  asksForPresence: boolean;
 }
 
 export interface ConsumerGroupHeartbeatResponseAssignment {

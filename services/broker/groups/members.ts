@@ -6,6 +6,7 @@ import { randomUuid } from "../../../base/uuid.ts";
 import type { RequestSender } from "../../../cluster/coordinator/consumer/consumer-draft.ts";
 import { consumerProtocolDisabled } from "../../../cluster/coordinator/consumer/heartbeat.ts";
 import { pendingMatches } from "../../../cluster/coordinator/consumer/regexes.ts";
+import type { GroupShard } from "../../../cluster/coordinator/group-shard.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
@@ -23,20 +24,34 @@ export async function handleJoinGroup(
   request: RequestOf<"JoinGroup">,
   context: RequestContext,
 ): Promise<ResponseOf<"JoinGroup">> {
-  const { groupId, sessionTimeoutMs, groupInstanceId, rebalanceTimeoutMs } = request;
+  const { groupId, sessionTimeoutMs, groupInstanceId } = request;
   validateGroupId(groupId);
   checkSessionTimeout(deps, sessionTimeoutMs);
   checkSize(
     "metadata",
     request.protocols.map(({ metadata }) => metadata),
   );
-  const { clientId, clientHost, apiVersion } = context;
   const shard = deps.groups.shardFor(groupId);
   shard.refuseShareGroup(groupId, "INCONSISTENT_GROUP_PROTOCOL");
-  const newMemberId = `${groupInstanceId ?? clientId}-${randomUuid(deps.random)}`;
+  const newMemberId = `${groupInstanceId ?? context.clientId}-${randomUuid(deps.random)}`;
+  const sender = senderOf(context, newMemberId);
   // If the group has members of the consumer protocol, it decides whether this classic one can join them.
-  if (!shard.consumer.deleteIfEmpty(groupId))
-    return await shard.consumer.classicJoin(request, senderOf(context, newMemberId));
+  const joined = shard.consumer.deleteIfEmpty(groupId)
+    ? joinClassicGroup(shard, request, sender)
+    : shard.consumer.classicJoin(request, sender);
+  // The member is in the group by now, although the response may take long.
+  const memberId = request.memberId || newMemberId;
+  const kind = request.memberId === "" ? "join" : "other";
+  shard.crashes.heard(groupId, { memberId, kind, graceMs: request.disconnectGraceMs }, context.connection);
+  return await joined;
+}
+
+async function joinClassicGroup(
+  shard: GroupShard,
+  request: RequestOf<"JoinGroup">,
+  { clientId, clientHost, apiVersion, newMemberId }: RequestSender,
+): Promise<ResponseOf<"JoinGroup">> {
+  const { groupId, sessionTimeoutMs, groupInstanceId, rebalanceTimeoutMs } = request;
   const reply = await shard.classic.join(groupId, {
     apiVersion,
     memberId: request.memberId,
@@ -82,6 +97,7 @@ export async function handleSyncGroup(
     request.assignments.map(({ assignment }) => assignment),
   );
   const shard = deps.groups.shardFor(groupId);
+  shard.crashes.heard(groupId, { memberId: request.memberId, kind: "other" }, context.connection);
   if (shard.consumer.hasGroup(groupId)) return await shard.consumer.classicSync(request, senderOf(context));
   const reply = await shard.classic.sync(groupId, {
     generation: request.generationId,
@@ -106,10 +122,16 @@ export async function handleHeartbeat(
   validateGroupId(groupId);
   const shard = deps.groups.shardFor(groupId);
   const heartbeatIntervalMs = request.asksForInterval ? deps.groups.heartbeatIntervalMs() : 0;
+  const { isPresence, disconnectGraceMs: graceMs } = request;
+  const kind = isPresence ? "presence" : "other";
+  const isMember = shard.crashes.heard(groupId, { memberId, kind, graceMs }, context.connection);
+  const asksForPresence = shard.crashes.needsPresence(groupId, memberId);
+  const response = { throttleTimeMs: 0, heartbeatIntervalMs, asksForPresence };
+  if (isPresence) return { ...response, errorCode: isMember ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID };
   if (shard.consumer.hasGroup(groupId))
-    return { ...(await shard.consumer.classicHeartbeat(request, senderOf(context))), heartbeatIntervalMs };
+    return { ...response, ...(await shard.consumer.classicHeartbeat(request, senderOf(context))) };
   const errorCode = shard.classic.heartbeat(groupId, { generation, memberId, groupInstanceId });
-  return { throttleTimeMs: 0, errorCode, heartbeatIntervalMs };
+  return { ...response, errorCode };
 }
 
 const firstVersionWithMemberList = 3;
@@ -166,8 +188,13 @@ export async function handleConsumerGroupHeartbeat(
   shard.refuseShareGroup(groupId);
   const sender = senderOf(context, randomUuid(deps.random));
   const { rights } = context;
-  if (rights === undefined) return await shard.consumer.heartbeat(request, sender);
-  const mayDescribe = (topic: string): boolean => rights.allows("DESCRIBE", "TOPIC", topic);
-  const viewer = { memberId: request.memberId || sender.newMemberId, mayDescribe };
-  return await shard.consumer.heartbeat(request, { ...sender, viewer });
+  const memberId = request.memberId || sender.newMemberId;
+  const viewer = rights && {
+    memberId,
+    mayDescribe: (topic: string): boolean => rights.allows("DESCRIBE", "TOPIC", topic),
+  };
+  const reply = shard.consumer.heartbeat(request, viewer === undefined ? sender : { ...sender, viewer });
+  const kind = request.memberEpoch === 0 ? "join" : "other";
+  shard.crashes.heard(groupId, { memberId, kind, graceMs: request.disconnectGraceMs }, context.connection);
+  return { ...(await reply), asksForPresence: shard.crashes.needsPresence(groupId, memberId) };
 }

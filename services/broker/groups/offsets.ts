@@ -17,12 +17,13 @@ import { expectedError } from "../lookups.ts";
 export async function handleOffsetCommit(
   deps: BrokerDeps,
   request: RequestOf<"OffsetCommit">,
-  { apiVersion }: RequestContext,
+  { apiVersion, connection }: RequestContext,
 ): Promise<ResponseOf<"OffsetCommit">> {
   const { groupId, topics } = request;
   validateGroupId(groupId);
   const shard = deps.groups.shardFor(groupId);
   shard.refuseShareGroup(groupId);
+  shard.crashes.heard(groupId, { memberId: request.memberId, kind: "other" }, connection);
   const { present, refused } = checkTopics(deps, topics);
   const results = await shard.offsets.commit(groupId, {
     generation: request.generationIdOrMemberEpoch,

@@ -1,6 +1,12 @@
 // shell: creates the consumer with which an instance joins its application's group.
 import type { ClientEnv } from "../../../base/ports/env.ts";
-import type { ConnectionConfig, ConsumerOptions, RawTopic, TopicPartition } from "../../../client/core.ts";
+import {
+  type ConnectionConfig,
+  type ConsumerOptions,
+  defaultDisconnectGraceMs,
+  type RawTopic,
+  type TopicPartition,
+} from "../../../client/core.ts";
 import { ConsumerClient } from "../../../client/shells.ts";
 import type { StreamsDefinition } from "../../dsl/definition.ts";
 import { describeOperators } from "../../plan/picture.ts";
@@ -43,6 +49,11 @@ interface MemberCallbacks {
   ): void;
   /** Newly assigned partitions are paused. */
   onChange(change: GroupChange): void;
+}
+
+/** At-least-once results are not fenced. Their lease is the session, so it must never end early. */
+function disconnectGraceOf({ guarantee, keepsTasks }: MemberDeps["settings"]): number {
+  return guarantee === "exactlyOnce" && !keepsTasks ? defaultDisconnectGraceMs : 0;
 }
 
 export function createMember(deps: MemberDeps & MemberCallbacks): ConsumerClient {
@@ -93,6 +104,7 @@ export function createMember(deps: MemberDeps & MemberCallbacks): ConsumerClient
     groupProtocol: "classic",
     assignors: [assignor],
     sessionTimeoutMs,
+    disconnectGraceMs: disconnectGraceOf(settings),
     // Leaves time for the commit that precedes a revocation.
     rebalanceTimeoutMs: 3 * sessionTimeoutMs,
     offsetReset,

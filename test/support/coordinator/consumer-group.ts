@@ -34,8 +34,8 @@ import {
 } from "../../../proto/kafka/consumer-protocol.ts";
 import { fixtureSettings } from "./group-fixture.ts";
 
-export type HeartbeatRequest = RequestOf<"ConsumerGroupHeartbeat">;
-export type HeartbeatReply = ResponseOf<"ConsumerGroupHeartbeat">;
+export type HeartbeatRequest = Omit<RequestOf<"ConsumerGroupHeartbeat">, "disconnectGraceMs">;
+export type HeartbeatReply = Omit<ResponseOf<"ConsumerGroupHeartbeat">, "asksForPresence">;
 
 /** Partition numbers by topic name. */
 export type PartitionsByName = Readonly<Record<string, readonly number[]>>;
@@ -297,6 +297,7 @@ export function partitionsIn(assignment: Uint8Array): Record<string, number[]> {
 
 export function joinGroupOf(change: Partial<RequestOf<"JoinGroup">> = {}): RequestOf<"JoinGroup"> {
   return {
+    disconnectGraceMs: -1,
     groupId: "orders",
     sessionTimeoutMs: 10_000,
     rebalanceTimeoutMs: 20_000,

@@ -24,6 +24,7 @@ import { MemoryPartition } from "./memory-partition.ts";
 export const fixtureSettings: CoordinatorSettings = {
   share: defaultShareBrokerSettings,
   initialRebalanceDelayMs: 500,
+  disconnectGraceMs: 0,
   sessionTimeoutMinMs: 6_000,
   sessionTimeoutMaxMs: 1_800_000,
   groupSizeMax: 2_147_483_647,

@@ -65,7 +65,8 @@ async function runDev(options: DevOptions): Promise<void> {
     path: options.data ?? { temporary: "ottla-dev-" },
     brokers,
     firstPort: options.port,
-    settings: options.set ?? {},
+    // Consumers are often stopped with Ctrl-C here. This is over twice the usual heartbeat interval of 3 s.
+    settings: { "ottla.group.disconnect.grace.ms": "7000", ...options.set },
     restart: options.restart ?? false,
     secure: options.secure ?? false,
     schemas: true,
