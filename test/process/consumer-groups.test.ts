@@ -106,7 +106,8 @@ describe("groups whose members are processes", { timeout: 240_000 }, () => {
     const groupId = `${on.topic}-group`;
     for (let life = 1; life <= 3; life++) {
       const before = life === 1 ? null : await settledCommits(groupId, [0, 1, 2, 3]);
-      const member = on.join(groupId, protocol);
+      // A classic session outlasts this test, so only the closed connections can reveal the kill.
+      const member = on.join(groupId, protocol, { sessionTimeoutMs: 600_000 });
       const firsts = () => [0, 1, 2, 3].map((partition) => member.firstOf(partition));
       const isGoing = () => member.count >= 150 && firsts().every((offset) => offset !== null);
       await until("the member reads", isGoing, {
