@@ -25,6 +25,11 @@ import { TopicIds } from "./topic-ids.ts";
 
 /** If a broker has not responded after this time, the request is also sent to another one. */
 const nextBrokerAfterMs = 400;
+/**
+ * The same for a lookup at a broker that is out of sync, and so probably slow. It keeps its turn, because the
+ * metadata that says so may be stale.
+ */
+const nextAfterOutOfSyncMs = 50;
 /** Metadata is small; a broker that needs longer than this is not worth waiting for, unless all do. */
 export const metadataTimeoutMs = 5_000;
 /** The backoff between refreshes resets after a pause of this length. */
@@ -249,7 +254,10 @@ export class Cluster {
     const reached = this.#reachability.begin();
     this.health.wake();
     let responses = 0;
-    const attempts = this.#candidates().map((address) => async (): Promise<Res> => {
+    const candidates = this.#candidates();
+    const stepMs = (at: number): number =>
+      isLookUp && this.cache.isOutOfSync(candidates[at]!) ? nextAfterOutOfSyncMs : nextBrokerAfterMs;
+    const attempts = candidates.map((address) => async (): Promise<Res> => {
       const onResponse = this.#choice.startRequest(address, this.#env.clock.monotonicMs());
       const connection = await this.connections.tryAddress(address, purpose);
       // Other requests can take long on a healthy cluster.
@@ -260,7 +268,7 @@ export class Cluster {
       return response;
     });
     try {
-      return await firstSuccess(this.#env.clock, attempts, nextBrokerAfterMs);
+      return await firstSuccess(this.#env.clock, attempts, stepMs);
     } catch (error) {
       reached(asError(error));
       if (this.isClosed) throw closedError();
@@ -468,10 +476,14 @@ function isSlowEverywhere({ cause }: Error): boolean {
 }
 
 /**
- * Starts each attempt when the previous one has failed or `stepMs` has passed. Resolves with the first
+ * Starts each attempt when the previous one has failed or its `stepMs` has passed. Resolves with the first
  * success, or rejects with an AggregateError if all fail.
  */
-function firstSuccess<T>(clock: Clock, attempts: readonly (() => Promise<T>)[], stepMs: number): Promise<T> {
+function firstSuccess<T>(
+  clock: Clock,
+  attempts: readonly (() => Promise<T>)[],
+  stepMs: (at: number) => number,
+): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     const failures: Error[] = [];
     let started = 0;
@@ -480,7 +492,7 @@ function firstSuccess<T>(clock: Clock, attempts: readonly (() => Promise<T>)[], 
       const attempt = attempts[started];
       if (isSettled || attempt === undefined) return;
       const number = ++started;
-      const timer = clock.after(stepMs, startNext);
+      const timer = clock.after(stepMs(number - 1), startNext);
       attempt().then(
         (value) => {
           timer.cancel();

@@ -75,6 +75,14 @@ export class MetadataCache {
     return this.#topics.get(name)?.partitions[partition] ?? null;
   }
 
+  /** True if the broker at this address has replicas of the known topics, and none of them is in sync. */
+  isOutOfSync({ host, port }: Pick<BrokerInfo, "host" | "port">): boolean {
+    const id = this.brokers.find((one) => one.host === host && one.port === port)?.id ?? -1;
+    const isIn = (list: "replicas" | "inSyncReplicas"): boolean =>
+      [...this.#topics.values()].some(({ partitions }) => partitions.some((one) => one[list].includes(id)));
+    return !isIn("inSyncReplicas") && isIn("replicas");
+  }
+
   /** The topic's error code in the last response, or NONE. */
   errorOf(name: string): number {
     return this.#errors.get(name)?.errorCode ?? ErrorCode.NONE;

@@ -5,7 +5,12 @@ import type { FetchRequest } from "../../proto/kafka/generated/messages.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import type { MetadataCache } from "../cluster/metadata-cache.ts";
 import type { ConsumerSettings } from "./consumer-options.ts";
-import { type FetchSessionHandler, topicIdsFrom, type WantedPartition } from "./fetch-session-handler.ts";
+import {
+  type FetchSessionHandler,
+  finalEpoch,
+  topicIdsFrom,
+  type WantedPartition,
+} from "./fetch-session-handler.ts";
 import type { PartitionReader } from "./partition-reader.ts";
 
 /**
@@ -206,4 +211,9 @@ export function planFetch(
     session,
     fetches,
   };
+}
+
+/** For the first plan of a new handler: the broker answers it without opening a session. */
+export function withoutSession(plan: FetchPlan): FetchPlan {
+  return { ...plan, body: (version) => ({ ...plan.body(version), sessionEpoch: finalEpoch }) };
 }

@@ -24,7 +24,7 @@ export const topicIdsFrom = 13;
 
 const noSession = 0;
 const firstEpoch = 0;
-const finalEpoch = -1;
+export const finalEpoch = -1;
 const lastEpoch = 0x7fffffff;
 
 /** A partition to fetch. */

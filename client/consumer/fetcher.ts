@@ -1,6 +1,9 @@
-// shell: prefetches records. Each broker has one fetch session and at most one request in flight, and
+// shell: prefetches records. Each broker has one fetch session and at most one request of it in flight, and
 // buffered data stays within `prefetchBytes`. After an error it refreshes the metadata and retries; a
 // non-retriable error stops the partition.
+//
+// A fetch that waits at a broker cannot be extended or cancelled. Until it returns, partitions that have
+// moved to that broker are polled with interim fetches, which have no session and do not wait.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { ErrorCode, errorInfo } from "../../proto/errors.ts";
@@ -8,6 +11,7 @@ import { apis } from "../../proto/kafka/apis.ts";
 import type { FetchResponse, FetchResponsePartitionData } from "../../proto/kafka/generated/messages.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { BrokerInfo } from "../cluster/metadata-cache.ts";
+import type { Connection } from "../connection/connection.ts";
 import type { ConnectionPurpose } from "../connection/connection-pool.ts";
 import { denialText, isDenialCode } from "../connection/denials.ts";
 import { brokerError, hasClientCode, isRefusal, isRetriable } from "../errors.ts";
@@ -22,6 +26,7 @@ import {
   planFetch,
   ReadReplicas,
   shareByBroker,
+  withoutSession,
 } from "./fetch-plan.ts";
 import { FetchSessionHandler, sessionsFrom } from "./fetch-session-handler.ts";
 import type { PartitionReader } from "./partition-reader.ts";
@@ -29,10 +34,10 @@ import type { PositionCheck } from "./position-check.ts";
 
 /** When a response is late by this time, the client refreshes the metadata: the leaders may have changed. */
 const overdueMs = 1_000;
-/**
- * How long a fetch may wait at the broker while some of its partitions are left out for lack of buffer space.
- */
+/** How long a fetch may wait at the broker while some of its partitions are left out. */
 const partialWaitMs = 50;
+/** The most interim fetches within one `maxWaitMs`. */
+const interimFetchesMax = 10;
 /** How long a closing consumer tries to close its fetch sessions. Brokers drop the others by themselves. */
 const closeSessionsMs = 250;
 /** Log a warning after this many consecutive failures of a partition. */
@@ -43,6 +48,8 @@ interface FetchInFlight {
   readonly plan: FetchPlan;
   readonly sentMs: number;
   readonly overdueAtMs: number;
+  /** The earliest time for an interim fetch beside this one. */
+  interimAtMs: number;
 }
 
 export class RecordFetcher {
@@ -56,6 +63,12 @@ export class RecordFetcher {
   readonly #replicas: ReadReplicas;
   /** By broker id; null while connecting. */
   readonly #inFlight = new Map<number, FetchInFlight | null>();
+  /** The interim fetches in flight, by broker id. */
+  readonly #interim = new Map<number, FetchInFlight>();
+  /** The ids of the brokers whose connection was lost or refused, and has not been opened since. */
+  readonly #unreachable = new Set<number>();
+  /** The leader epoch in which a session last served each reader. */
+  readonly #servedEpochs = new WeakMap<PartitionReader, number>();
   /** By broker id. */
   readonly #sessions = new Map<number, FetchSessionHandler>();
   /** The id of the broker that last reported the end of each reader's partition. */
@@ -148,8 +161,13 @@ export class RecordFetcher {
     });
     this.#rotation = this.#readers.length === 0 ? 0 : (this.#rotation + 1) % this.#readers.length;
     for (const [id, share] of shares) {
-      if (share.readers.length === 0 || this.#inFlight.has(id)) continue;
-      this.#fetchFrom(id, share, Math.floor(this.#settings.prefetchBytes / shares.size), nowMs);
+      if (share.readers.length === 0) continue;
+      const roomBytes = Math.floor(this.#settings.prefetchBytes / shares.size);
+      const waiting = this.#inFlight.get(id);
+      if (waiting === undefined) this.#fetchFrom(id, share, roomBytes, nowMs);
+      else if (waiting !== null) this.#fetchInterim(waiting, share, roomBytes, nowMs);
+      // The broker may be dead: then metadata must be refreshed more often than connections are tried.
+      if (this.#unreachable.has(id)) this.#cluster.requestRefresh();
     }
   }
 
@@ -190,6 +208,7 @@ export class RecordFetcher {
       this.#connect(broker);
       return;
     }
+    this.#unreachable.delete(id);
     if (connection.throttledUntilMs > nowMs) {
       this.#timer.atLatest(connection.throttledUntilMs);
       return;
@@ -200,24 +219,68 @@ export class RecordFetcher {
     const fitting = fitToRoom(share, bytes);
     if (fitting === null) return;
     const maxBytes = Math.min(this.#settings.fetchBytes, fitting.maxBytes);
-    const maxWaitMs = share.isPartial
-      ? Math.min(partialWaitMs, this.#settings.maxWaitMs)
-      : this.#settings.maxWaitMs;
+    const maxWaitMs =
+      share.isPartial || this.#interim.has(id)
+        ? Math.min(partialWaitMs, this.#settings.maxWaitMs)
+        : this.#settings.maxWaitMs;
     const session = this.#sessions.get(id) ?? new FetchSessionHandler();
     this.#sessions.set(id, session);
     const room = { maxWaitMs, maxBytes, rackId: this.#replicas.rack(nowMs) };
     const plan = planFetch(session, fitting.readers, this.#cluster.cache, this.#settings, room);
     const overdueAtMs = nowMs + maxWaitMs + overdueMs;
-    this.#inFlight.set(id, { broker, plan, sentMs: nowMs, overdueAtMs });
-    this.#timer.atLatest(overdueAtMs);
+    // Otherwise the two kinds could keep overlapping, and the partitions would never join the session.
+    const interimAtMs = this.#interim.has(id) ? Number.POSITIVE_INFINITY : nowMs;
+    const fetch = { broker, plan, sentMs: nowMs, overdueAtMs, interimAtMs };
+    this.#inFlight.set(id, fetch);
+    this.#send(connection, fetch, maxWaitMs);
+  }
+
+  /**
+   * Uses the connection that has checked the positions. The fetch is small, because commits share that
+   * connection, and because `waiting` may fill the same buffer space.
+   */
+  #fetchInterim(waiting: FetchInFlight, share: FetchShare, roomBytes: number, nowMs: number): void {
+    const { broker } = waiting;
+    const { partitionBytes, fetchBytes, maxWaitMs } = this.#settings;
+    const maxBytes = Math.min(partitionBytes, fetchBytes, roomBytes - share.bufferedBytes);
+    if (maxBytes <= 0 || this.#interim.has(broker.id) || nowMs >= waiting.overdueAtMs) return;
+    const moved = share.readers.filter(
+      (reader) => reader.validatedEpoch > (this.#servedEpochs.get(reader) ?? reader.validatedEpoch),
+    );
+    if (moved.length === 0) return;
+    if (nowMs < waiting.interimAtMs) {
+      this.#timer.atLatest(waiting.interimAtMs);
+      return;
+    }
+    waiting.interimAtMs = nowMs + Math.max(partialWaitMs, maxWaitMs / interimFetchesMax);
+    const { connections, cache } = this.#cluster;
+    const connection = connections.ready(broker, "control");
+    if (connection === null) {
+      // If this fails, the partitions join the session's next fetch.
+      connections.tryAddress(broker, "control").then(
+        () => this.wake(),
+        () => {},
+      );
+      return;
+    }
+    const room = { maxWaitMs: 0, maxBytes, rackId: this.#replicas.rack(nowMs) };
+    const plan = withoutSession(planFetch(new FetchSessionHandler(), moved, cache, this.#settings, room));
+    const fetch = { ...waiting, plan, sentMs: nowMs, overdueAtMs: nowMs + overdueMs };
+    this.#interim.set(broker.id, fetch);
+    this.#send(connection, fetch, 0);
+  }
+
+  #send(connection: Connection, fetch: FetchInFlight, maxWaitMs: number): void {
+    const { broker, plan } = fetch;
+    this.#timer.atLatest(fetch.overdueAtMs);
     const options = {
       timeoutMs: this.#settings.requestTimeoutMs + maxWaitMs,
       versions: plan.maxVersion === undefined ? {} : { max: plan.maxVersion },
     };
-    emitEvent(this.#settings.onActivity, { kind: "fetchStarted", broker: id });
+    emitEvent(this.#settings.onActivity, { kind: "fetchStarted", broker: broker.id });
     connection.request(apis.Fetch, plan.body, options).then(
-      (response) => this.#arrived(id, plan, response, connection.who),
-      (error: Error) => this.#lost(id, plan, error),
+      (response) => this.#arrived(fetch, response, connection.who),
+      (error: Error) => this.#lost(fetch, error),
     );
   }
 
@@ -234,6 +297,7 @@ export class RecordFetcher {
             (one) => cache.partition(one.topic, one.partition)?.leader === broker.id,
           );
           for (const reader of this.#readers) this.#leaveReplica(reader, broker.id);
+          this.#unreachable.add(broker.id);
           this.#cluster.requestRefresh();
         },
       )
@@ -249,10 +313,18 @@ export class RecordFetcher {
     this.#onArrival();
   }
 
-  #arrived(id: number, plan: FetchPlan, response: FetchResponse, who: string): void {
+  /** Returns true if it was an interim fetch. */
+  #forget(fetch: FetchInFlight): boolean {
+    const isInterim = this.#interim.get(fetch.broker.id) === fetch;
+    (isInterim ? this.#interim : this.#inFlight).delete(fetch.broker.id);
+    return isInterim;
+  }
+
+  #arrived(fetch: FetchInFlight, response: FetchResponse, who: string): void {
     // The response may have waited in the socket for a long time, so its arrival proves nothing.
-    const { sentMs } = this.#inFlight.get(id)!;
-    this.#inFlight.delete(id);
+    const { sentMs, plan } = fetch;
+    const { id } = fetch.broker;
+    const isInterim = this.#forget(fetch);
     if (this.#isClosed) return;
     const durationMs = this.#env.clock.monotonicMs() - sentMs;
     emitEvent(this.#settings.onActivity, { kind: "fetchAnswered", broker: id, durationMs });
@@ -263,7 +335,7 @@ export class RecordFetcher {
     const results = plan.session.handleResponse(response);
     if (results === null)
       this.#env.log.debug({ broker: id }, "a fetch response has partitions that were not requested");
-    const isEmptyResponse = isEmpty(response);
+    const isEmptyResponse = isInterim ? null : isEmpty(response);
     for (const { reader, version } of plan.fetches) {
       if (!reader.endFetch(version)) continue;
       const result = results?.of(reader.topic, reader.partition) ?? "missing";
@@ -281,7 +353,11 @@ export class RecordFetcher {
         this.#partitionRefused(id, reader, result, response, who);
       else {
         this.#followPreferredReplica(reader, result.preferredReadReplica);
-        this.#endSources.set(reader, id);
+        if (isInterim) this.#endSources.delete(reader);
+        else {
+          this.#endSources.set(reader, id);
+          this.#servedEpochs.set(reader, reader.validatedEpoch);
+        }
         reader.endSeenMs = sentMs;
         reader.fetched(result, isEmptyResponse);
       }
@@ -354,11 +430,12 @@ export class RecordFetcher {
     this.wake();
   }
 
-  #lost(id: number, plan: FetchPlan, error: Error): void {
-    this.#inFlight.delete(id);
+  #lost(fetch: FetchInFlight, error: Error): void {
+    const { broker, plan } = fetch;
+    if (!this.#forget(fetch)) this.#unreachable.add(broker.id);
     if (this.#isClosed) return;
     plan.session.failed();
-    this.#endWithError(id, plan, error);
+    this.#endWithError(broker.id, plan, error);
   }
 
   /** The whole fetch failed. */
@@ -407,7 +484,7 @@ export class RecordFetcher {
   }
 
   #watchOverdue(nowMs: number): void {
-    for (const fetch of this.#inFlight.values()) {
+    for (const fetch of [...this.#inFlight.values(), ...this.#interim.values()]) {
       if (fetch === null) continue;
       if (nowMs >= fetch.overdueAtMs) {
         this.#cluster.requestRefresh();
@@ -423,7 +500,7 @@ export class RecordFetcher {
     for (const id of this.#sessions.keys()) {
       if (!this.#inFlight.has(id) && cache.broker(id) === null) this.#sessions.delete(id);
     }
-    for (const [id, fetch] of this.#inFlight) {
+    for (const [id, fetch] of [...this.#inFlight, ...this.#interim]) {
       if (fetch === null || nowMs < fetch.overdueAtMs) continue;
       const hasMoved = fetch.plan.fetches.some(({ reader }) => {
         const broker = this.#replicas.brokerFor(reader, nowMs);

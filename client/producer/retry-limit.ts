@@ -3,11 +3,15 @@
 // Each batch has a schedule of attempts. An attempt also fails if the leader cannot be reached. A batch may
 // be sent ahead of its schedule, as when there is a new leader; if that fails, it does not count. So a quick
 // reaction never makes the producer give up sooner.
+import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { ClientError } from "../errors.ts";
 import type { Batch } from "./batch.ts";
 import { actionOf } from "./batch-errors.ts";
 import type { PartitionQueue } from "./partition-queue.ts";
 import type { RetryDelay } from "./producer-options.ts";
+
+/** Enough for the former leader, and for a new one that learns of its role after the client. */
+const quickRetriesMax = 3;
 
 interface RetryLimitDeps {
   readonly delayMs: RetryDelay;
@@ -32,6 +36,12 @@ export class RetryLimit {
     if (this.#count(batch, nowMs)) return true;
     this.#giveUp(queue, batch);
     return false;
+  }
+
+  /** When to send a failed batch again. During a change of leader, that is `quickAtMs` at the latest. */
+  retryAtMs({ lastError, sentCount, nextAttemptMs }: Batch, quickAtMs: number): number {
+    const isMoving = lastError instanceof BrokerError && lastError.code === ErrorCode.NOT_LEADER_OR_FOLLOWER;
+    return isMoving && sentCount <= quickRetriesMax ? Math.min(quickAtMs, nextAttemptMs) : nextAttemptMs;
   }
 
   afterConnectFailure(queue: PartitionQueue, error: Error, nowMs: number): void {

@@ -413,7 +413,7 @@ export class Sender {
     if (this.#isClosed) return;
     const responses = partitionResponses(response);
     for (const item of request.batches) {
-      const { batch, queue } = item;
+      const { batch } = item;
       const partitionResponse = responses.get(batch.topic)?.get(batch.partition);
       if (partitionResponse !== undefined) {
         this.#onBatchResponse(item, partitionResponse, response, request);
@@ -422,7 +422,7 @@ export class Sender {
       const text = `${actionOf(batch)}: the response does not contain the partition`;
       batch.lastError = new ClientError("MALFORMED_ANSWER", text);
       batch.mayHaveBeenWritten = true;
-      this.#retry(queue, batch);
+      this.#retry(item, request.broker);
     }
     this.wake();
   }
@@ -479,15 +479,15 @@ export class Sender {
     const knowsNewLeader =
       outcome.leaderMayHaveChanged && this.#cluster.applyHint(leaderHint(batch, partitionResponse, response));
     if (outcome.leaderMayHaveChanged && !knowsNewLeader) this.#cluster.requestRefresh();
-    this.#retry(queue, batch, knowsNewLeader);
+    this.#retry(item, broker, knowsNewLeader);
   }
 
-  #retry(queue: PartitionQueue, batch: Batch, isDue = false): void {
-    const nowMs = this.#env.clock.monotonicMs();
-    if (this.#retryLimit?.afterFailure(queue, batch, nowMs) === false) return;
-    const atMs = this.#retryLimit ? batch.nextAttemptMs : this.#retryAtMs(batch);
+  /** There is no backoff if the batch goes to another broker than the one at which it has failed. */
+  #retry({ queue, batch }: QueuedBatch, failedAt: BrokerInfo, isDue = false): void {
+    if (this.#retryLimit?.afterFailure(queue, batch, this.#env.clock.monotonicMs()) === false) return;
+    const atMs = this.#retryLimit?.retryAtMs(batch, this.#retryAtMs(batch)) ?? this.#retryAtMs(batch);
     this.#reportRetry(batch);
-    queue.retry(batch, isDue ? 0 : atMs);
+    queue.retry(batch, isDue || this.#leaderOf(batch) !== failedAt.id ? 0 : atMs);
   }
 
   /** Returns false if the batch cannot be split. */
@@ -510,7 +510,7 @@ export class Sender {
       }
       if (mayHaveBeenWritten(error)) batch.mayHaveBeenWritten = true;
       batch.lastError = error;
-      this.#retry(queue, batch);
+      this.#retry({ queue, batch }, request.broker);
     }
     this.#cluster.requestRefresh();
     this.wake();

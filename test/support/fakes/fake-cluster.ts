@@ -96,6 +96,8 @@ export class FakeCluster {
     () => ErrorCode.NONE;
   /** Brokers that are left out of Metadata responses. */
   readonly fenced = new Set<number>();
+  /** Brokers that the metadata lists, but in no ISR. */
+  readonly outOfSync = new Set<number>();
   readonly client: Env;
   readonly ids: readonly number[];
   nextProducerId = 1_000;
@@ -317,7 +319,7 @@ export class FakeCluster {
         leaderId: log.leader,
         leaderEpoch: log.leaderEpoch,
         replicaNodes: [...this.ids],
-        isrNodes: [...this.ids],
+        isrNodes: this.ids.filter((id) => !this.outOfSync.has(id)),
       }));
       return { name, topicId: topic.topicId, partitions };
     });
