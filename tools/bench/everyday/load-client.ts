@@ -8,7 +8,7 @@
 import { execFile, spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -100,22 +100,25 @@ export async function startClient(library: Library): Promise<LoadClient> {
   const events = join(folder.path, "events.jsonl");
   writeFileSync(events, orderEvents().join("\n"));
   const [command, ...args] =
-    library === "java" ? await javaCommand(folder.path) : [await python(), here("librdkafka_load.py")];
+    library === "java"
+      ? await javaCommand(folder.path, here("EverydayLoad.java"), ["-Xmx1g"])
+      : [await python(), here("librdkafka_load.py")];
   const client = new LoadClient(library, command!, [...args, events]);
   client.ended.addEventListener("abort", folder[Symbol.dispose]);
   return client;
 }
 
-async function javaCommand(folder: string): Promise<string[]> {
+/** Compiles a program that uses Kafka's client into `folder`, and returns the command that runs it. */
+export async function javaCommand(folder: string, source: string, jvmFlags: string[]): Promise<string[]> {
   const jars = join(await kafkaLibs(), "*");
-  await run("javac", ["-proc:none", "-cp", jars, "-d", folder, here("EverydayLoad.java")]);
+  await run("javac", ["-proc:none", "-cp", jars, "-d", folder, source]);
   // Log4j would write between the answers. The codecs unpack their native code into the temporary folder.
-  const flags = ["-Xmx1g", "-Dlog4j2.level=OFF", `-Djava.io.tmpdir=${folder}`];
-  return ["java", ...flags, "-cp", `${folder}:${jars}`, "EverydayLoad"];
+  const flags = [...jvmFlags, "-Dlog4j2.level=OFF", `-Djava.io.tmpdir=${folder}`];
+  return ["java", ...flags, "-cp", `${folder}:${jars}`, basename(source, ".java")];
 }
 
 /** The conformance tests pin confluent-kafka, whose wheel contains librdkafka. */
-async function python(): Promise<string> {
+export async function python(): Promise<string> {
   return (await run("bash", [here("../../../test/conformance/python/install.sh")])).stdout.trim();
 }
 

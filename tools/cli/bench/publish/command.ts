@@ -164,6 +164,7 @@ export const publishCommand: Command = new Command("npm run bench:publish --")
   )
   .addOption(groupOption("everyday", "everyday work"))
   .addOption(groupOption("clients", "the clients"))
+  .addOption(groupOption("failover", "the delays during faults"))
   .addOption(
     new Option("--against-commit <commit|folder>", "add an earlier release to everyday work").conflicts(
       "from",

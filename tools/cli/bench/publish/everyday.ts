@@ -19,7 +19,7 @@ import { thisMachine } from "../../../bench/measure/machine.ts";
 import { createTlsFiles } from "../../../bench/security/tls-files.ts";
 import { kafkaVersions } from "../../../bench/systems/apache-kafka.ts";
 import type { BenchCluster } from "../../../bench/systems/bench-cluster.ts";
-import { type EverydaySection, today } from "./results.ts";
+import { type EverydaySection, type Origin, today } from "./results.ts";
 import { environment, type Run } from "./run.ts";
 
 /** The work that is repeated with TLS, with librdkafka and with delay. */
@@ -46,6 +46,13 @@ interface Side {
 }
 
 type TakeTurn = (side: Side, load: Load, times: TurnTimes) => Promise<Turn>;
+
+/** For a group that uses the Java client and librdkafka. */
+export async function originWithClients(): Promise<Origin> {
+  const { kafka, java } = await kafkaVersions();
+  const versions = { Ottla: version, Kafka: kafka, JDK: java, librdkafka: await librdkafkaVersion() };
+  return { date: today(), machine: thisMachine(), versions };
+}
 
 export class Everyday implements AsyncDisposable {
   readonly #run: Run;
@@ -85,10 +92,8 @@ export class Everyday implements AsyncDisposable {
   readonly #java = this.#turnWith("java");
 
   async #recordOrigin(): Promise<void> {
-    const { kafka, java } = await kafkaVersions();
-    const versions = { Ottla: version, Kafka: kafka, JDK: java, librdkafka: await librdkafkaVersion() };
     const earlier = this.#releases.get("earlier")?.label;
-    this.#run.results.everyday = { date: today(), machine: thisMachine(), versions, earlier };
+    this.#run.results.everyday = { ...(await originWithClients()), earlier };
   }
 
   #sharedSides(): Promise<Side[]> {

@@ -2,6 +2,8 @@
 // table replaces the text between `<!-- NAME -->` and `<!-- end -->`.
 import { figure } from "../../../../base/svg.ts";
 import { clientCases } from "../../../bench/clients/clients.ts";
+import { clientLabels } from "../../../bench/delivery/application.ts";
+import { faults } from "../../../bench/delivery/faults.ts";
 import { ratioOf, type Spread } from "../../../bench/measure/row.ts";
 import { originText, ratioText, runsOf, table, valueText } from "./cells.ts";
 import { everydayBlocks, everydayRatios, partitionsChart } from "./everyday-page.ts";
@@ -105,6 +107,23 @@ function clientsText(results: Results): string {
   return `${table(["", ...sides.map((side) => `\`${side}\``)], rows)}\n\n${originText(results.clients)}`;
 }
 
+/** Each figure is that of the worst victim. */
+function failoverText(results: Results): string {
+  if (results.failover === undefined) return "Not measured.";
+  const cell = (key: string): string => {
+    const [ottla, kafka] = defaults.map((side) =>
+      valueText(runsOf(results, key, side), "", (all) => Math.max(...all)),
+    );
+    return `**${ottla}** (${kafka})`;
+  };
+  const rows = Object.entries(faults).map(([key, fault]) => [
+    `${fault.label}, ${fault.figure}`,
+    ...Object.keys(clientLabels).map((client) => cell(`failover ${key} ${client}`)),
+  ]);
+  const head = ["**Ottla** (Kafka), ms", ...Object.values(clientLabels)];
+  return `${table(head, rows)}\n\n${originText(results.failover)}`;
+}
+
 function blocksOf(results: Results): Record<string, string> {
   const head = ["Ottla", "Kafka", "Ratio"];
   const compared = (first: string, rows: readonly Row[], names = head): string =>
@@ -120,13 +139,6 @@ function blocksOf(results: Results): Record<string, string> {
   const value = (key: string, unit: string) => (side: string) => valueText(runsOf(results, key, side), unit);
   const waits = (key: string) => (side: string) =>
     `${value(`latency ${key} p50`, "")(side)} (${value(`latency ${key} p99`, "")(side)})`;
-  const gaps = (label: string, key: string): string[] => [
-    label,
-    ...defaults.map((side) => {
-      const runs = runsOf(results, key, side);
-      return `${valueText(runs, " ms")} (${valueText(runs, "", (all) => Math.max(...all))})`;
-    }),
-  ];
   const library = results.versions.checksum;
   const [own, zlib] = ["ottla", "zlib.crc32"].map(value("checksum 16", " GB/s"));
   return {
@@ -150,13 +162,7 @@ function blocksOf(results: Results): Record<string, string> {
       ["Creating 1,000", value("partitions created", " ms")],
       ["Then writing to each", value("partitions written", " ms")],
     ]),
-    failover: table(
-      ["`kill -9` of", "Ottla", "Kafka"],
-      [
-        gaps("the leader", "failover leader"),
-        gaps("a leader that is also the controller", "failover controller"),
-      ],
-    ),
+    failover: failoverText(results),
     start: compared(
       "",
       [

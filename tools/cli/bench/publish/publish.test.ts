@@ -127,6 +127,13 @@ describe("the page", () => {
     expect(without({ ...results, figures }, "clients")).toEqual(results);
   });
 
+  it("shows the worst victim of each fault, beside Kafka", () => {
+    const failover = { date: "2026-03-04", machine: results.machine, versions: {} };
+    const figures = { "failover crash ottla": { ottla: [90, 250, 80], kafka: [9_000, 9_500, 11_040] } };
+    const page = filesOf({ ...results, failover, figures }, empty)["benchmarks.md"]!;
+    expect(page).toContain("| Broker crashes, longest | **250** (11,000) |");
+  });
+
   it("shows everyday work, with a column for an earlier release if there is one", () => {
     const figures = {
       "everyday-tls commits": { ottla: [600, 900], earlier: [400, 400], kafka: [500, 500] },

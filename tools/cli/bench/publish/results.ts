@@ -12,6 +12,7 @@ export const groups = {
     "everyday-partitions",
   ],
   clients: ["clients"],
+  failover: ["failover"],
 } as const;
 export type EverydaySection = (typeof groups.everyday)[number];
 export type Group = keyof typeof groups;

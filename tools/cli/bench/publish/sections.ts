@@ -1,5 +1,5 @@
 // What each section of the published run measures, apart from those in everyday.ts. The sizes and limits
-// keep these sections within 50 minutes on two cores.
+// keep these sections within about an hour on two cores.
 import { setTimeout as sleep } from "node:timers/promises";
 import { version } from "../../../../base/version.ts";
 import { startCold } from "../../../bench/both-systems.ts";
@@ -7,7 +7,7 @@ import { measureChecksum } from "../../../bench/checksum.ts";
 import { measureNodeClients, peerVersions } from "../../../bench/clients/clients.ts";
 import { inSequence } from "../../../bench/compare.ts";
 import { measureConnect } from "../../../bench/connect.ts";
-import { oneRound } from "../../../bench/failover/failover.ts";
+import { measureDelivery } from "../../../bench/delivery/delivery.ts";
 import { fetching } from "../../../bench/fetch.ts";
 import { megabytesPerSecond } from "../../../bench/load/results.ts";
 import { runLoad, targetOf } from "../../../bench/load/run-load.ts";
@@ -20,6 +20,7 @@ import type { BenchCluster } from "../../../bench/systems/bench-cluster.ts";
 import { withDeleted, withTopic } from "../../../bench/topics.ts";
 import type { WarmUpWith } from "../../../bench/warm-up.ts";
 import { launcher } from "../../launch/broker-process.ts";
+import { originWithClients } from "./everyday.ts";
 import { type EverydaySection, type Section, today, type Variant } from "./results.ts";
 import type { Run, Side, WarmUpTimes } from "./run.ts";
 
@@ -187,18 +188,16 @@ async function manyPartitions(run: Run): Promise<void> {
   );
 }
 
-/**
- * Runs last, because a restarted broker is cold. The leader's rounds all kill the same broker, so the two
- * that take over stay warm. Kafka has few rounds, because each waits for its session timeout.
- */
+/** Runs last, because it needs the machine for its own clusters. */
 async function failover(run: Run): Promise<void> {
-  const sides = await warmSides(run, defaults, 3);
-  for (const kind of ["leader", "controller"] as const) {
-    for (const side of sides) {
-      const rounds = side.name === "ottla" ? 5 : 2;
-      const round = async () => ({ [kind]: await oneRound(side.cluster, kind) });
-      await run.alternate([side], { [kind]: "ms" }, round, rounds);
-    }
+  await run.stopClusters(3);
+  run.results.failover = await originWithClients();
+  for (const system of run.systems) {
+    await measureDelivery(system, {
+      isQuick: run.isQuick,
+      progress: run.bench.progress,
+      record: (fault, client, delayMs) => run.record(`${fault} ${client}`, system.name, delayMs),
+    });
   }
 }
 
