@@ -63,7 +63,13 @@ it("has the canary writing before the first kill", { timeout: 60_000 }, async ()
 
 it("never writes from a read-only console", async () => {
   await using cluster = await Cluster.start();
-  const dev = { clusterId: () => "dev", brokers: () => [], signal: () => {}, start: async () => {} };
+  const dev = {
+    clusterId: () => "dev",
+    brokers: () => [],
+    signal: () => {},
+    start: async () => {},
+    changeSpeed: async () => {},
+  };
   await using served = await testConsole({ connection: cluster.connection, dev, isReadOnly: true });
   expect((await served.api.failover.canary.$post({ json: { isOn: true } })).status).toBe(403);
   expect((await lanesOf(served)).canary).toMatchObject({ isOn: false, isWriting: false });

@@ -81,7 +81,7 @@ it("leaves the state of a user's application of the same name alone", { timeout:
 it("writes nothing to another cluster at the ports of a stale folder", async () => {
   await using cluster = await Cluster.start({ brokers: 1 });
   const write = vi.fn();
-  const dev = { clusterId: () => "gone", brokers: () => [], signal: write, start: write };
+  const dev = { clusterId: () => "gone", brokers: () => [], signal: write, start: write, changeSpeed: write };
   const { connection } = cluster;
   await using served = await testConsole({ connection, dev, runCommand: write, startCanary: write });
   const { samples, benchmark, failover } = served.api;
