@@ -21,7 +21,7 @@ import { createBroker } from "./broker/broker.ts";
 import { ProducerIds } from "./broker/producer-ids.ts";
 import { type Cleaner, nodeCleaners } from "./cleaning/cleaner.ts";
 import { ProduceCompression } from "./compression/produce-compression.ts";
-import { TopicConfigs } from "./config/dynamic-settings.ts";
+import { slowThresholdMs, TopicConfigs } from "./config/dynamic-settings.ts";
 import { newlyIgnoredSettings } from "./config/ignored-settings.ts";
 import type { NodeConfig } from "./config/node-config.ts";
 import { BrokerShares } from "./coordination/broker-shares.ts";
@@ -48,6 +48,8 @@ import type { Audit } from "./security/audit-event.ts";
 import { createGate } from "./security/gate/gate.ts";
 import type { NodeTls } from "./security/node-tls.ts";
 import { brokerQuotas } from "./security/quotas/broker-quotas.ts";
+import { SlowVerdict } from "./speed/slow-verdict.ts";
+import { SpeedMeter } from "./speed/speed-meter.ts";
 import { DirectoryAssignments } from "./storage/directory-assignments.ts";
 import { directoryUses, noteApplied, noteRegistration } from "./storage/directory-uses.ts";
 import { DiskTrouble } from "./storage/disk-trouble.ts";
@@ -112,11 +114,13 @@ export class BrokerServer implements MetadataFollower {
   readonly monitoring: BrokerMonitoring;
   readonly handlers: GatedBroker;
   readonly reachability: PeerReachability;
+  readonly verdict: SlowVerdict;
   readonly #options: BrokerServerOptions;
   readonly #topicConfigs: TopicConfigs;
   readonly #producerIds: ProducerIds;
   readonly #compression: ProduceCompression;
   readonly #diskTrouble: DiskTrouble;
+  readonly #meter: SpeedMeter;
   readonly #rounds: readonly LeaderRounds[];
   readonly #cleaners: readonly Cleaner[];
   readonly #assignments: DirectoryAssignments;
@@ -183,6 +187,8 @@ export class BrokerServer implements MetadataFollower {
       image: () => metadata.applying,
     });
     this.#assignments = this.#createAssignments();
+    this.#meter = this.#createMeter();
+    this.verdict = new SlowVerdict({ ...options, nodeId, replicas, image });
     this.#lifecycle = this.#createLifecycle();
     this.leadership = new LeadershipCheck({ clock: env.clock, metadata, controller, connect });
     this.schemas = new BrokerSchemas({ ...options, replicas, leadership: this.leadership, connect });
@@ -271,6 +277,20 @@ export class BrokerServer implements MetadataFollower {
     });
   }
 
+  #createMeter(): SpeedMeter {
+    const { config, env, broker, directories, connections, metadata } = this.#options;
+    const { bytesProduced, bytesFetched } = this.replicas.context.metrics;
+    return new SpeedMeter({
+      env,
+      nodeId: broker.nodeId,
+      image: () =>
+        metadata.isComplete && slowThresholdMs(config, metadata.image) >= 0 ? metadata.image : null,
+      directories: () => directories.working.map(({ path }) => path),
+      connect: (id) => connections.connect(id),
+      clientBytes: () => bytesProduced.total + bytesFetched.total,
+    });
+  }
+
   #createReplicas(): ReplicaSet {
     const { config, env, broker, directories, connections, controller, timeline } = this.#options;
     return new ReplicaSet(env, {
@@ -305,7 +325,10 @@ export class BrokerServer implements MetadataFollower {
         stalledDirectoryIds: this.#diskTrouble.stalledIds,
         strainedDirectoryIds: this.#diskTrouble.strainedIds,
         unreachableBrokerIds: this.reachability.unreachableIds,
+        speed: this.#meter.speed,
+        slowBroker: this.verdict.slowBroker,
       }),
+      onVerdict: (slowBroker) => this.verdict.accept(slowBroker),
       connect: (id) => controllers.connect(id),
       local: this.#options.localController,
       metadataEnd: () => metadata.image.end,
@@ -402,6 +425,7 @@ export class BrokerServer implements MetadataFollower {
     this.#compression.stop();
     this.#lifecycle.stop();
     this.#diskTrouble.stop();
+    this.#meter.stop();
     this.reachability.stop();
     this.schemas.stop();
     this.monitoring.stop();

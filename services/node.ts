@@ -214,6 +214,7 @@ export class RunningNode {
     this.problems.add(() => this.brokerServer?.registrationProblems() ?? []);
     this.problems.add(awaitedDirectories(nodeId, () => metadata.image));
     this.problems.add(() => this.brokerServer?.reachability.problems() ?? []);
+    this.problems.add(() => this.brokerServer?.verdict.problems() ?? []);
     this.problems.add(() => dormantCompressionNotes(metadata.image));
     this.problems.add(() => this.tls.problems());
     this.problems.add(() =>

@@ -29,6 +29,11 @@ export interface Host {
    * has `about`, for example the name of the log.
    */
   during<T>(work: string, about: string, run: () => T): T;
+  /**
+   * The CPU time of this thread, and the bytes that this process has moved to and from disks. Absent where
+   * nodes share a thread.
+   */
+  usage?(): { cpuMs: number; diskBytes: number };
 }
 
 export interface Env {

@@ -29,7 +29,15 @@ export function realHost(beforeExit: (reason: string) => void): Host {
       }
     },
     during,
+    usage,
   };
+}
+
+/** Linux counts disk I/O in blocks of 512 bytes. Other systems count operations, which yields too little. */
+function usage(): { cpuMs: number; diskBytes: number } {
+  const { user, system } = process.threadCpuUsage();
+  const { fsRead, fsWrite } = process.resourceUsage();
+  return { cpuMs: (user + system) / 1_000, diskBytes: 512 * (fsRead + fsWrite) };
 }
 
 function readBootId(): string {

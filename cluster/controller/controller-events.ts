@@ -28,6 +28,10 @@ export type ControllerEvent =
       readonly kind: "fenced" | "unfenced" | "shutting-down" | "unregistered";
       readonly detail: { readonly broker: number };
     }
+  | {
+      readonly kind: "broker-set-aside" | "broker-reinstated";
+      readonly detail: { readonly broker: number; readonly evidence: string };
+    }
   | { readonly kind: "leader-moved"; readonly detail: LeaderMoved }
   /** The new leader may lack committed records. */
   | { readonly kind: "unclean-election"; readonly detail: UncleanElection }

@@ -69,6 +69,8 @@ class Session {
       stalledDirectoryIds: [],
       strainedDirectoryIds: [],
       unreachableBrokerIds: [],
+      speed: null,
+      slowBroker: null,
       leaderlessLogs: [],
       ...change,
     });
@@ -238,8 +240,8 @@ describe("the active controller", () => {
     const { session } = await start(first, 1);
     expect(first.image.brokers.get(1)!.fenced).toBe(false);
     expect(session.answers).toEqual([
-      { errorCode: 0, fenced: true, shouldShutdown: false },
-      { errorCode: 0, fenced: false, shouldShutdown: false },
+      { errorCode: 0, fenced: true, shouldShutdown: false, slowBroker: null },
+      { errorCode: 0, fenced: false, shouldShutdown: false, slowBroker: null },
     ]);
     expect(first.image.configs.get("broker:")!.get("min.insync.replicas")).toBe("2");
   });

@@ -52,6 +52,7 @@ import { LogEnds } from "./log-ends.ts";
 import { type MutationQuota, MutationQuotas } from "./mutation-quotas.ts";
 import { DeadBrokers, growthRecords, replacementRecords } from "./reassignments.ts";
 import type { ControllerDecision, ControllerSettings, Decide } from "./settings.ts";
+import { SlowBrokers, setAsideIds } from "./slow-brokers.ts";
 import type { QuorumVersion } from "./update-features.ts";
 import { type BootstrapUser, bootstrapRecords } from "./users.ts";
 
@@ -91,6 +92,8 @@ const tickMsMax = 50;
 const probationMs = 30_000;
 /** The others need this long to find out whether they can connect to a broker that was unfenced. */
 const probingMs = 5_000;
+/** The pause between the rounds of a rebalance that moves more leaders than one round may. */
+const nextRoundMs = 1_000;
 
 export class Controller {
   readonly #options: ControllerOptions;
@@ -101,6 +104,7 @@ export class Controller {
   readonly #streams: HeartbeatStreams;
   readonly #metrics: ControllerMetrics;
   readonly #mutations: MutationQuotas;
+  readonly #slow = new SlowBrokers();
   readonly #dead = new DeadBrokers();
   readonly #growth = new GrowthSchedule();
   readonly #logEnds = new LogEnds();
@@ -308,6 +312,7 @@ export class Controller {
     this.#rebalancedMs = env.clock.monotonicMs();
     this.#sessions.reset(this.image, isCutOff);
     this.#troubles.reset();
+    this.#slow.reset(env.clock.monotonicMs());
     this.#dead.reset();
     this.#pace = new Pace(this.#tickMs);
     this.#metrics.active.set(1);
@@ -346,6 +351,7 @@ export class Controller {
 
   #tick(): void {
     const { env, onEvent, mayBeUnreachable } = this.#options;
+    this.#judgeSpeeds();
     if (!this.#pace.tick(env.clock.monotonicMs()) || mayBeUnreachable()) return;
     this.#mutations.sweep(env.clock.monotonicMs());
     const missed = this.#sessions.tick();
@@ -366,19 +372,31 @@ export class Controller {
     this.#growInternalTopics();
   }
 
+  /** Runs even in the ticks that do not count, because this node may be the slow one. */
+  #judgeSpeeds(): void {
+    const { settings, env, onEvent } = this.#options;
+    const event = this.#slow.judge(this.image, settings.slowThresholdMs(this.image), env.clock.monotonicMs());
+    this.#troubles.setSlow(setAsideIds(this.image, this.#slow.verdict));
+    if (event === null) return;
+    onEvent(event);
+    this.#handOver();
+  }
+
   #handOver(): void {
     if (this.#proposals.isBusy) return;
     const { settings, env } = this.#options;
     const image = this.#runtime.speculative;
     const troubles = image && this.#troubles.takeUnchecked(image);
     if (image === null || troubles === null) return;
-    const { records, counts } = decideHandovers(image, troubles, settings.topics);
+    const { slowIds } = this.#troubles;
+    const { records, counts } = decideHandovers(image, troubles, settings.topics, slowIds);
     if (counts.size === 0) return;
     for (const [broker, partitions] of counts) {
       const stalledDirectoryIds = troubles.get(broker)?.stalledDirectoryIds ?? [];
       const cutOff = [...troubles].filter(([, one]) => one.unreachableBrokerIds.includes(broker));
       const fields = { broker, partitions, stalledDirectoryIds, unreachableFrom: cutOff.map(([id]) => id) };
-      env.log.warn(fields, `broker ${broker} cannot commit writes, so other replicas take over from it`);
+      const trouble = slowIds.includes(broker) ? "is slow" : "cannot commit writes";
+      env.log.warn(fields, `broker ${broker} ${trouble}, so other replicas take over from it`);
     }
     void this.#proposeRecords("handing over leaderships", () => records).then((isDone) => {
       if (!isDone) this.#troubles.checkAgain();
@@ -428,7 +446,9 @@ export class Controller {
     this.#rebalancedMs = nowMs;
     const decide = (now: MetadataImage): NewRecord[] =>
       rebalanceRecords(now, settings, (id) => this.#troubles.isOnProbation(id));
-    if (!isEnabled || decide(image).length === 0) return;
+    const moves = isEnabled ? decide(image).length : 0;
+    if (moves === 0) return;
+    if (moves >= limits.leadersMovedPerRoundMax) this.#rebalancedMs -= everyMs - nextRoundMs;
     env.log.info({}, "moving leadership back to preferred replicas");
     void this.#proposeRecords("electing preferred leaders", decide);
   }
@@ -472,21 +492,24 @@ export class Controller {
     const image = this.#runtime.speculative;
     const sender = image === null ? ErrorCode.NOT_CONTROLLER : senderOf(image, beat);
     // A stale registration does not renew the session. It gets an error once the newer one is committed.
-    if (image === null || typeof sender === "number")
-      return heartbeatResponse(this.image, beat, this.#sessions);
+    if (image === null || typeof sender === "number") return this.#responseTo(beat);
     this.#logEnds.note(beat);
     this.#sessions.heartbeat(sender, beat.metadataEnd, image.end);
     this.#troubles.heartbeat(beat);
+    this.#slow.heartbeat(image, beat, this.#options.env.clock.monotonicMs());
     const decide = (now: MetadataImage): Steps<NewRecord[]> =>
       heartbeatRecords(now, beat, this.#options.settings, this.#sessions.startOf(sender));
     const first = decide(image).next();
     if (first.done !== true || first.value.length > 0) {
       void this.#proposeRecords("following a heartbeat", decide).then((isDone) => {
-        if (isDone && this.#runtime.isLeading)
-          respondAgain(heartbeatResponse(this.image, beat, this.#sessions));
+        if (isDone && this.#runtime.isLeading) respondAgain(this.#responseTo(beat));
       });
     }
-    return heartbeatResponse(this.image, beat, this.#sessions);
+    return this.#responseTo(beat);
+  }
+
+  #responseTo(beat: SessionBeat): SessionAnswer {
+    return heartbeatResponse(this.image, beat, this.#sessions, this.#slow.verdict);
   }
 
   #disconnected(id: number, epoch: number): void {

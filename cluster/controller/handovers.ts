@@ -1,6 +1,7 @@
-// core: moves leaderships away from brokers that are alive but cannot commit writes. Heartbeats say which log
-// directories hang or are full, and which brokers the sender cannot connect to. None of this is stored in the
-// metadata: a new active controller learns it with the next heartbeats.
+// core: moves leaderships away from brokers that are alive but cannot commit writes, or only slowly.
+// Heartbeats say which log directories hang or are full, which brokers the sender cannot connect to, and how
+// fast it is (slow-brokers.ts). None of this is stored in the metadata: a new active controller learns it
+// with the next heartbeats.
 //
 // A leadership moves only to a replica that has all committed records and is strictly better off. So it never
 // goes back and forth while the reports stay the same, and the only complete copy keeps its leadership.
@@ -53,6 +54,7 @@ export class BrokerTroubles {
   readonly #reports = new Map<number, Report>();
   /** By broker id: ticks until it is trusted again. */
   readonly #probation = new Map<number, number>();
+  #slowIds: readonly number[] = [];
   #checked: MetadataImage | null = null;
 
   constructor(ticks: TroubleTicks) {
@@ -62,6 +64,17 @@ export class BrokerTroubles {
   reset(): void {
     this.#reports.clear();
     this.#probation.clear();
+    this.#slowIds = [];
+  }
+
+  /** The brokers that are set aside. */
+  get slowIds(): readonly number[] {
+    return this.#slowIds;
+  }
+
+  setSlow(ids: readonly number[]): void {
+    if (!areEqual(ids, this.#slowIds)) this.#checked = null;
+    this.#slowIds = ids;
   }
 
   heartbeat(beat: SessionBeat): void {
@@ -102,12 +115,13 @@ export class BrokerTroubles {
 
   /** True if the broker is in trouble, or was a short while ago. It gets no preferred leaderships back. */
   isOnProbation(id: number): boolean {
+    if (this.#slowIds.includes(id)) return true;
     return this.#probation.has(id) || (this.#reports.get(id)?.trouble.strainedDirectoryIds.length ?? 0) > 0;
   }
 
   /** The troubles, unless there are none, or neither they nor the image have changed since the last call. */
   takeUnchecked(image: MetadataImage): Troubles | null {
-    if (this.#reports.size === 0 || this.#checked === image) return null;
+    if (this.#reports.size + this.#slowIds.length === 0 || this.#checked === image) return null;
     this.#checked = image;
     return this.#troubles(image);
   }
@@ -149,8 +163,13 @@ export interface Handovers {
   readonly counts: ReadonlyMap<number, number>;
 }
 
-export function decideHandovers(image: MetadataImage, troubles: Troubles, topics: TopicSettings): Handovers {
-  const ranking = new Ranking(image, troubles);
+export function decideHandovers(
+  image: MetadataImage,
+  troubles: Troubles,
+  topics: TopicSettings,
+  slowIds: readonly number[] = [],
+): Handovers {
+  const ranking = new Ranking(image, troubles, slowIds);
   const settings = new ElectionSettings(image, topics);
   const records: NewRecord[] = [];
   const counts = new Map<number, number>();
@@ -200,7 +219,7 @@ function blamedFor(broken: readonly BrokenLink[]): Set<number> {
 }
 
 /** The cost of each kind of trouble when leaders are compared. The costs add up. */
-const costs = { blamed: 1, tooFewFollowers: 2, stalled: Number.POSITIVE_INFINITY } as const;
+const costs = { slow: 1, blamed: 2, tooFewFollowers: 4, stalled: Number.POSITIVE_INFINITY } as const;
 
 class Ranking {
   readonly #image: MetadataImage;
@@ -208,9 +227,11 @@ class Ranking {
   /** By broker id: the brokers that cannot connect to it. */
   readonly #cutOff = new Map<number, Set<number>>();
   readonly #blamed: ReadonlySet<number>;
+  readonly #slowIds: readonly number[];
   readonly #activeCount: number;
 
-  constructor(image: MetadataImage, troubles: Troubles) {
+  constructor(image: MetadataImage, troubles: Troubles, slowIds: readonly number[]) {
+    this.#slowIds = slowIds;
     this.#image = image;
     this.#troubles = troubles;
     const links = brokenLinks(image, troubles);
@@ -228,7 +249,7 @@ class Ranking {
     if (current === 0) return null;
     const isCutOff = (id: number): boolean => this.#cutOff.get(leader)?.has(id) === true;
     // A replica that is cut off lacks the latest records, which were acknowledged with acks=1.
-    const acceptsCutOff = current > costs.blamed || this.#isIsolated(partition);
+    const acceptsCutOff = current >= costs.tooFewFollowers || this.#isIsolated(partition);
     // The leader may have shrunk the ISR to itself already. Those who can reach it will rejoin.
     const better = [...replicas.filter((id) => isr.includes(id)), ...elr.filter(isCutOff)].filter(
       (id) =>
@@ -254,7 +275,7 @@ class Ranking {
   /** 0 for a replica with no trouble. */
   #costOf(partition: PartitionImage, id: number, settings: ElectionSettings): number {
     if (this.#isIn(partition, id, "stalledDirectoryIds")) return costs.stalled;
-    const blame = this.#blamed.has(id) ? costs.blamed : 0;
+    const blame = (this.#blamed.has(id) ? costs.blamed : 0) + (this.#slowIds.includes(id) ? costs.slow : 0);
     const cutOff = this.#cutOff.get(id);
     if (cutOff === undefined) return blame;
     const { replicas, topicId } = partition;

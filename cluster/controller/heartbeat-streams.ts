@@ -20,6 +20,7 @@ const notController: SessionAnswer = {
   errorCode: ErrorCode.NOT_CONTROLLER,
   fenced: true,
   shouldShutdown: false,
+  slowBroker: null,
 };
 
 export class HeartbeatStreams {

@@ -21,6 +21,8 @@ describe("heartbeats", () => {
     stalledDirectoryIds: [],
     strainedDirectoryIds: [],
     unreachableBrokerIds: [],
+    speed: null,
+    slowBroker: null,
     leaderlessLogs: [],
     ...change,
   });

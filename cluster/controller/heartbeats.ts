@@ -4,7 +4,7 @@
 //
 // Sources: KIP-631, KIP-858 (failed directories); Kafka, BrokerHeartbeatManager
 import { ErrorCode } from "../../proto/errors.ts";
-import type { SessionAnswer, SessionBeat } from "../../proto/peer/peer-api.ts";
+import type { SessionAnswer, SessionBeat, SlowBroker } from "../../proto/peer/peer-api.ts";
 import type { Steps } from "../machine/steps.ts";
 import { allPartitions, type BrokerImage, isActive, type MetadataImage } from "../metadata/image.ts";
 import type { NewRecord } from "../metadata/records.ts";
@@ -76,11 +76,13 @@ export function heartbeatResponse(
   image: MetadataImage,
   beat: SessionBeat,
   sessions: BrokerSessions,
+  slowBroker: SlowBroker | null = null,
 ): SessionAnswer {
   const broker = senderOf(image, beat);
-  if (typeof broker === "number") return { errorCode: broker, fenced: true, shouldShutdown: false };
+  if (typeof broker === "number")
+    return { errorCode: broker, fenced: true, shouldShutdown: false, slowBroker };
   const shouldShutdown = beat.wantShutdown && canShutDown(image, broker, sessions);
-  return { errorCode: ErrorCode.NONE, fenced: broker.fenced, shouldShutdown };
+  return { errorCode: ErrorCode.NONE, fenced: broker.fenced, shouldShutdown, slowBroker };
 }
 
 /**

@@ -93,5 +93,7 @@ export interface ControllerSettings {
   readonly configs: ChangeableSettings;
   /** How long a broker stays fenced before its replicas move to other brokers, ms; -1: never. */
   replaceDeadAfterMs(image: MetadataImage): number;
+  /** The shortest delay for which a broker is set aside, ms; -1: never. */
+  slowThresholdMs(image: MetadataImage): number;
   leaderRebalance(image: MetadataImage): LeaderRebalance;
 }

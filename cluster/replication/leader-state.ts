@@ -23,6 +23,8 @@ export interface CommittedPartition {
   readonly replicas: readonly number[];
   /** Replicas that a reassignment adds. min.insync.replicas does not count them. */
   readonly adding: readonly number[];
+  /** Replicas that leave when the reassignment completes; none by default. */
+  readonly removing?: readonly number[];
   readonly isr: readonly number[];
   /** Eligible leader replicas (KIP-966); none by default. */
   readonly elr?: readonly number[];
@@ -71,6 +73,10 @@ const refusedPauseMs = 500;
 const recordOverdueMs = 10_000;
 /** How long a failed call may still take effect. */
 const lateEffectMs = 10_000;
+/** The high watermark waits for a follower that is about to join if it is at most this far behind. */
+const joiningLagMsMax = 500;
+/** A slow follower stays in an ISR that would otherwise be smaller, whatever min.insync.replicas is. */
+const copiesMin = 2;
 
 interface SentProposal {
   readonly proposal: IsrProposal;
@@ -217,6 +223,7 @@ export class LeaderState {
     const follower = this.#followers.get(nodeId);
     if (follower === undefined) return false;
     if (position.brokerEpoch < follower.brokerEpoch) return false;
+    if (position.readOffset < follower.readOffset && !this.isr.includes(nodeId)) follower.fellBack();
     follower.report(position, this.#end, nowMs);
     return true;
   }
@@ -266,7 +273,7 @@ export class LeaderState {
   }
 
   /**
-   * The maximal ISR, and eligible followers that are caught up. Without the latter, a follower that
+   * The maximal ISR, and eligible followers that are nearly caught up. Without the latter, a follower that
    * is always one round trip behind could never reach the high watermark, as joining requires.
    */
   #isWaitedFor(follower: RemoteReplica, nowMs: number): boolean {
@@ -274,7 +281,33 @@ export class LeaderState {
     if (this.#committed.isr.includes(id)) return true;
     if (this.#pending?.proposal.isr.some((member) => member.nodeId === id) === true) return true;
     if (this.#mayJoinLate(id, nowMs)) return true;
-    return this.#isEligible(follower) && this.#isCaughtUp(follower, nowMs);
+    if (!this.#isEligible(follower) || this.#canSpare(id, this.isr)) return false;
+    const { lagTimeMaxMs, countsDurable } = this.#settings;
+    // A slow follower that is needed may never get any closer.
+    const lagMs = this.#brokerStatus(id).isSetAside ? lagTimeMaxMs : Math.min(lagTimeMaxMs, joiningLagMsMax);
+    return follower.isCaughtUp({ leaderEnd: this.#end, nowMs, lagTimeMaxMs: lagMs, countsDurable });
+  }
+
+  /**
+   * True if the replication throttles apply to the follower. They must not delay the high watermark, nor make
+   * a slow follower fall behind, which may be needed at any moment.
+   */
+  mayThrottle(id: number, nowMs: number): boolean {
+    const follower = this.#followers.get(id);
+    return follower === undefined || !(this.#isWaitedFor(follower, nowMs) || this.#isSetAside(id));
+  }
+
+  /** A replica that is being added has to join once, or its reassignment would never complete. */
+  #isSetAside(id: number): boolean {
+    return this.#brokerStatus(id).isSetAside === true && !this.#committed.adding.includes(id);
+  }
+
+  /** True if `id` is a slow follower, and enough of the other `members` are there to stay. */
+  #canSpare(id: number, members: readonly number[]): boolean {
+    if (id === this.nodeId || !this.#isSetAside(id)) return false;
+    const { removing = [] } = this.#committed;
+    const others = members.filter((one) => !this.#brokerStatus(one).isSetAside && !removing.includes(one));
+    return others.length >= Math.max(copiesMin, this.#settings.minInsyncReplicas);
   }
 
   #mayJoinLate(id: number, nowMs: number): boolean {
@@ -313,7 +346,7 @@ export class LeaderState {
 
   // ---- The ISR ----
 
-  /** The committed set without members that lag, and with followers that can join. */
+  /** The committed set without members that lag or are set aside, and with followers that can join. */
   #wantedIsr(nowMs: number): number[] {
     const wanted = this.#committed.isr.filter((id) => {
       const follower = this.#followers.get(id);
@@ -327,7 +360,7 @@ export class LeaderState {
       const hasReached = offset >= this.#highWatermark && offset >= this.epochStart;
       if (hasReached && this.#isDiskMoving(follower, nowMs)) wanted.push(follower.nodeId);
     }
-    return wanted;
+    return wanted.filter((id) => !this.#canSpare(id, wanted));
   }
 
   /**
@@ -388,6 +421,7 @@ export class LeaderState {
     if (this.#pending !== null || this.#lateMembers.size > 0) return false;
     for (const follower of this.#followers.values()) {
       if (!this.#committed.isr.includes(follower.nodeId)) return false;
+      if (this.#canSpare(follower.nodeId, this.isr)) return false;
       const offset = this.#committableOffset(follower);
       if (offset === unknownOffset || offset < this.#end || follower.readOffset < this.#end) return false;
     }

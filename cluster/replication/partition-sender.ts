@@ -112,9 +112,9 @@ export class PartitionSender implements RecordSender {
     return servesFromFollowers || state.isAtRisk || log.startOffset !== this.#sentLogStart;
   }
 
-  /** True if the follower lacks records and is outside the ISR, so no producer is waiting for it. */
-  isCatchingUp(nodeId: number): boolean {
-    return this.hasRecords && !this.role.state.isr.includes(nodeId);
+  /** True if the follower lacks records that may be sent slowly, since no producer is waiting for them. */
+  isCatchingUp(nodeId: number, nowMs: number): boolean {
+    return this.hasRecords && this.role.state.mayThrottle(nodeId, nowMs);
   }
 
   /** True if the next read would block the thread. Calls `wake` once it no longer would. */

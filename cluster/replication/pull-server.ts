@@ -317,12 +317,13 @@ export class PullServer {
     let bytes = 0;
     let turns = this.#ready.size;
     const isOnlyOne = turns === 1;
+    const nowMs = this.#host.clock.monotonicMs();
     while (turns-- > 0 && bytesLeft > 0 && parts.length < limits.pullPartsPerMessageMax) {
       const sender = this.#ready.values().next().value;
       // A read that finds its log directory failed also ends the senders of other partitions there.
       if (sender === undefined) break;
       if (this.#delayOffsets(sender)) continue;
-      const isCatchingUp = sender.isCatchingUp(this.#nodeId);
+      const isCatchingUp = sender.isCatchingUp(this.#nodeId, nowMs);
       if (isCatchingUp && this.#throttle(sender)) continue;
       const normalMax = isOnlyOne ? bytesLeft : limits.pullPartBytesShare;
       const maxBytes = Math.min(bytesLeft, isCatchingUp ? limits.catchUpMessageBytes : normalMax);

@@ -20,12 +20,14 @@ export interface ReportedPosition {
   logStartOffset: number;
 }
 
-/** What the metadata says about a broker. */
+/** What the controller says about a broker. */
 export interface BrokerStatus {
   /** -1 if the broker is not registered. */
   epoch: number;
   /** True if the broker is neither fenced nor shutting down, so it can join ISRs. */
   eligible: boolean;
+  /** True if the controller has found the broker's node to be slow. */
+  isSetAside?: boolean;
 }
 
 export class RemoteReplica {
@@ -36,8 +38,12 @@ export class RemoteReplica {
   #durableOffset = unknownOffset;
   #logStartOffset = unknownOffset;
   #lastCaughtUpMs: number;
-  #lastReportMs: number;
-  #leaderEndAtReport = 0;
+  /**
+   * Where the leader's log ended at an earlier report, and when. The goal stays until it is reached: with
+   * several messages in flight, a follower never has what the leader had at the very last report.
+   */
+  #goal = 0;
+  #goalMs = Number.NEGATIVE_INFINITY;
   /** When the durable offset last moved, or fell behind the read offset. */
   #durableMovedMs: number;
   #isConnected = false;
@@ -45,7 +51,6 @@ export class RemoteReplica {
   constructor(nodeId: number, options: { lastCaughtUpMs: number; nowMs: number }) {
     this.nodeId = nodeId;
     this.#lastCaughtUpMs = options.lastCaughtUpMs;
-    this.#lastReportMs = options.nowMs;
     this.#durableMovedMs = options.nowMs;
   }
 
@@ -85,9 +90,12 @@ export class RemoteReplica {
   }
 
   report(position: ReportedPosition, leaderEnd: number, nowMs: number): void {
+    if (position.readOffset >= this.#goal) {
+      this.#lastCaughtUpMs = Math.max(this.#lastCaughtUpMs, this.#goalMs);
+      this.#goal = leaderEnd;
+      this.#goalMs = nowMs;
+    }
     if (position.readOffset >= leaderEnd) this.#lastCaughtUpMs = nowMs;
-    else if (position.readOffset >= this.#leaderEndAtReport)
-      this.#lastCaughtUpMs = Math.max(this.#lastCaughtUpMs, this.#lastReportMs);
     const wasSynced = this.#durableOffset >= this.#readOffset;
     if (wasSynced || position.durableOffset !== this.#durableOffset) this.#durableMovedMs = nowMs;
     this.#isConnected = true;
@@ -96,8 +104,11 @@ export class RemoteReplica {
     this.#readOffset = position.readOffset;
     this.#durableOffset = position.durableOffset;
     this.#logStartOffset = position.logStartOffset;
-    this.#lastReportMs = nowMs;
-    this.#leaderEndAtReport = leaderEnd;
+  }
+
+  /** The follower has lost records, for example with its disk, so its earlier progress does not count. */
+  fellBack(): void {
+    this.#lastCaughtUpMs = Number.NEGATIVE_INFINITY;
   }
 
   /** A new member of the ISR need not be at the log end, so its lag starts at zero. */

@@ -82,6 +82,8 @@ export class TurnNotifications {
 
 /** A counter by topic. Topics beyond the limit share the label "other". */
 class TopicCounter {
+  /** The sum over all topics, deleted ones included. */
+  total = 0;
   readonly #counter: LabelledCounter;
   readonly #labels = new Map<string, { topic: string }>();
 
@@ -90,6 +92,7 @@ class TopicCounter {
   }
 
   add(topic: string, amount: number): void {
+    this.total += amount;
     let labels = this.#labels.get(topic);
     if (labels === undefined) {
       const isBeyondLimit = this.#labels.size >= limits.topicLabelsMax;

@@ -14,6 +14,7 @@ import { BrokerError } from "../../proto/errors.ts";
 import type { LogEnd, PeerStream, PullData, PullPositions } from "../../proto/peer/peer-api.ts";
 import { DiskFullError, LogNotReadyError } from "../log/directories/directory-health.ts";
 import {
+  areEqual,
   canRecreateReplica,
   directoryOf,
   emptyImage,
@@ -62,6 +63,7 @@ export class ReplicaSet implements PartitionOwner {
   #image: MetadataImage = emptyImage;
   /** -1 until the image has the registration of this process. */
   #brokerEpoch = -1;
+  #asideIds: readonly number[] = [];
   #timer: Timer | null = null;
   #hasCheckedLogs = false;
   /** If true, the gauges of the roles are out of date. */
@@ -136,6 +138,13 @@ export class ReplicaSet implements PartitionOwner {
 
   cannotPullFrom(leaderId: number): boolean {
     return this.#streams.isStalled(leaderId);
+  }
+
+  /** These brokers are slow, so they leave the ISRs that can spare them. Replaces the previous list. */
+  setAside(ids: readonly number[]): void {
+    if (areEqual(ids, this.#asideIds)) return;
+    this.#asideIds = ids;
+    for (const partition of this.#partitions.values()) partition.clusterChanged();
   }
 
   /** Where the logs of partitions without a leader end, for an unclean election among several replicas. */
@@ -219,7 +228,11 @@ export class ReplicaSet implements PartitionOwner {
   #brokerStatus(nodeId: number): BrokerStatus {
     const broker = this.#image.brokers.get(nodeId);
     if (broker === undefined) return { epoch: -1, eligible: false };
-    return { epoch: broker.epoch, eligible: !broker.fenced && !broker.inControlledShutdown };
+    return {
+      epoch: broker.epoch,
+      eligible: !broker.fenced && !broker.inControlledShutdown,
+      isSetAside: this.#asideIds.includes(nodeId),
+    };
   }
 
   /**

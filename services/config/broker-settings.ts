@@ -289,6 +289,13 @@ export const brokerSettings = [
       "session ends. The session ends at once if the broker's peer port refuses connections.",
   ),
   setting(
+    "ottla.slow.broker.threshold.ms",
+    int(-1),
+    "100",
+    "A broker is set aside if its disk, CPU or network keeps causing a delay of at least this length, " +
+      "and five times that of the other nodes. -1 turns this off.",
+  ),
+  setting(
     "auto.leader.rebalance.enable",
     boolean,
     "true",
@@ -297,8 +304,9 @@ export const brokerSettings = [
   setting(
     "leader.imbalance.check.interval.seconds",
     long(1),
-    "300",
+    "10",
     "How often the controller checks whether preferred replicas should become leaders again.",
+    { kafka: "300", reason: "After a full restart, one broker leads every partition until the next check." },
   ),
   setting(
     "leader.imbalance.per.broker.percentage",

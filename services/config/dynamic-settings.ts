@@ -11,6 +11,7 @@ import type {
   ControllerSettings,
   LeaderRebalance,
 } from "../../cluster/controller/settings.ts";
+import { slowThresholdConfig } from "../../cluster/controller/slow-brokers.ts";
 import type { CompactionPolicy } from "../../cluster/log/cleaning/cleanable.ts";
 import type { ReserveUser } from "../../cluster/log/directories/disk-reserve.ts";
 import type { LogConfig } from "../../cluster/log/replica-log.ts";
@@ -59,6 +60,7 @@ const allBrokersOnly = [
   "leader.imbalance.check.interval.seconds",
   "leader.imbalance.per.broker.percentage",
   "ottla.broker.replace.after.ms",
+  slowThresholdConfig,
   "ottla.authorizer.mode",
 ];
 const perBroker = [
@@ -369,6 +371,7 @@ export function controllerSettings(config: NodeConfig, clusterId: string): Contr
           ? effective(image, resourceName, name).text
           : ((scope === "group" ? ofGroups : definitions).get(name)?.defaultText ?? ""),
     },
+    slowThresholdMs: (image) => slowThresholdMs(config, image),
     leaderRebalance: (image) => leaderRebalance(config, image),
     replaceDeadAfterMs: (image) => Number(dynamicText(config, image, "ottla.broker.replace.after.ms") ?? -1),
   };
@@ -393,6 +396,11 @@ function changeableSettings(ofGroups: GroupDefinitions): Omit<ChangeableSettings
     plain: (scope, name, value) => plainText(typeOf(scope, name), value),
     isList: (scope, name) => typeOf(scope, name).name === "list",
   };
+}
+
+/** -1 if slow brokers are not set aside. */
+export function slowThresholdMs(config: NodeConfig, image: MetadataImage): number {
+  return Number(dynamicText(config, image, slowThresholdConfig));
 }
 
 function leaderRebalance(config: NodeConfig, image: MetadataImage): LeaderRebalance {

@@ -34,6 +34,7 @@ function fixture(options: Partial<LifecycleOptions> = {}) {
       errorCode: ErrorCode.NONE,
       fenced: false,
       shouldShutdown: false,
+      slowBroker: null,
     }),
     closed: 0,
     streams: [] as PeerStream<SessionAnswer, SessionBeat>[],
@@ -75,7 +76,14 @@ function fixture(options: Partial<LifecycleOptions> = {}) {
     local: { registerBroker: register, session },
     metadataEnd: () => now.metadataEnd,
     offlineDirectoryIds: () => [],
-    trouble: () => ({ stalledDirectoryIds: [], strainedDirectoryIds: [], unreachableBrokerIds: [] }),
+    trouble: () => ({
+      stalledDirectoryIds: [],
+      strainedDirectoryIds: [],
+      unreachableBrokerIds: [],
+      speed: null,
+      slowBroker: null,
+    }),
+    onVerdict: () => {},
     leaderlessLogs: () => [],
     onRegistered: () => {},
     onChange: () => {
@@ -97,6 +105,7 @@ const answer = (name: ErrorName): SessionAnswer => ({
   errorCode: ErrorCode[name],
   fenced: true,
   shouldShutdown: false,
+  slowBroker: null,
 });
 
 describe("a broker's registration and session", () => {
@@ -135,6 +144,7 @@ describe("a broker's registration and session", () => {
       errorCode: 0,
       fenced: metadataEnd < 7,
       shouldShutdown: false,
+      slowBroker: null,
     });
     lifecycle.start(registration);
     await until(() => hasSession());
@@ -256,6 +266,7 @@ describe("a broker's registration and session", () => {
       errorCode: 0,
       fenced: false,
       shouldShutdown: wantShutdown,
+      slowBroker: null,
     });
     expect(await first.world.run(first.lifecycle.shutDown({ timeoutMs: 1000 }))).toBe(true);
     first.lifecycle.stop();

@@ -47,8 +47,10 @@ export interface LifecycleOptions {
   readonly connect: (nodeId: number) => PeerCaller;
   /** The controller of this node; null: it has none. */
   readonly local: Pick<PeerApi, "registerBroker" | "session"> | null;
-  /** What keeps this broker, or those that it follows, from committing writes. */
-  readonly trouble: () => Trouble;
+  /** What keeps this broker, or those that it follows, from committing writes, or slows them down. */
+  readonly trouble: () => Trouble & Pick<SessionBeat, "speed" | "slowBroker">;
+  /** Called for each accepted heartbeat, with the broker that is set aside. */
+  readonly onVerdict: (slowBroker: SessionAnswer["slowBroker"]) => void;
   /** End of the metadata that this broker has applied. */
   readonly metadataEnd: () => number;
   /** Directories that failed while the broker runs. */
@@ -306,6 +308,7 @@ export class BrokerLifecycle {
     if (!session.isAccepted) this.#options.onEvent?.({ kind: "session-opened", controller: session.leader });
     session.isAccepted = true;
     this.#isFenced = response.fenced;
+    this.#options.onVerdict(response.slowBroker);
     if (isChange) this.#options.onChange();
     if (isFencingChanged && this.#options.leaderlessLogs().length > 0) this.sendHeartbeatSoon();
     if (response.shouldShutdown && this.#wantsShutdown) this.#mayShutDown?.();

@@ -121,12 +121,14 @@ function forProtobuf(table: MessageTable, message: Record<string, unknown>): Rec
   const plain: Record<string, unknown> = {};
   for (const { name, type, repeated, optional } of table.fields) {
     const value = message[name];
-    const isDefault = value === 0 || value === "" || value === false || value === "hello";
+    const isFirstOfEnum = typeof type !== "string" && "values" in type && value === type.values[0];
+    const isDefault = value === 0 || value === "" || value === false || isFirstOfEnum;
     if (value === null || (isDefault && !optional) || (type === "bytes" && isEmpty(value))) continue;
     if (typeof type === "string") plain[name] = value;
     else if ("values" in type) plain[name] = snake(value as string);
     else if (repeated)
       plain[name] = (value as Record<string, unknown>[]).map((one) => forProtobuf(type, one));
+    else plain[name] = forProtobuf(type, value as Record<string, unknown>);
   }
   return plain;
 }
@@ -185,13 +187,19 @@ describe("the codec of messages between nodes", () => {
   it("skips fields of newer releases", () => {
     const newer = Buffer.concat([
       Buffer.from([0xf2, 0x07, 3, 1, 2, 3]),
-      peerCodecs.SessionAnswer.encode({ errorCode: 0, fenced: true, shouldShutdown: false }),
+      peerCodecs.SessionAnswer.encode({
+        errorCode: 0,
+        fenced: true,
+        shouldShutdown: false,
+        slowBroker: null,
+      }),
       Buffer.from([0xf8, 0x07, 1, 0xf9, 0x07, 1, 2, 3, 4, 5, 6, 7, 8, 0xfd, 0x07, 1, 2, 3, 4]),
     ]);
     expect(peerCodecs.SessionAnswer.decode(newer)).toEqual({
       errorCode: 0,
       fenced: true,
       shouldShutdown: false,
+      slowBroker: null,
     });
   });
 

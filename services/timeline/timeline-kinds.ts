@@ -126,6 +126,16 @@ export const timelineKinds: Readonly<Record<TimelineKind, KindNote>> = {
     fields: ["broker"],
     meaning: "a broker can lead partitions",
   },
+  "broker-set-aside": {
+    by: "active controller",
+    fields: ["broker", "evidence"],
+    meaning: "a slow broker was set aside",
+  },
+  "broker-reinstated": {
+    by: "active controller",
+    fields: ["broker", "evidence"],
+    meaning: "a broker is no longer set aside",
+  },
   "shutting-down": {
     by: "active controller",
     fields: ["broker"],

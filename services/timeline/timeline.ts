@@ -87,6 +87,8 @@ const logMessages: Readonly<Partial<Record<TimelineKind, string>>> = {
   registered: "a broker registered",
   fenced: "a broker is fenced: it leads nothing, and clients do not see it",
   unfenced: "a broker is unfenced",
+  "broker-set-aside": "a slow broker is set aside: it leaves its leaderships and ISRs where others suffice",
+  "broker-reinstated": "a broker is no longer set aside",
   "shutting-down": "a broker is stopping: its leaderships move to others",
   unregistered: "a broker was unregistered",
   "leader-moved": "the leader of a partition changed",

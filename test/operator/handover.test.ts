@@ -280,12 +280,15 @@ describe("a disk whose fsync hangs", () => {
     expect(await cluster.run(countRecords(cluster, "one"))).toBe(2);
   });
 
-  it("moves nothing if all disks hang together, or if one is only slow", async () => {
+  it("moves nothing if all disks hang together, and does not take a slow one for hung", async () => {
     const { cluster, sick } = await fixture("controller");
     const disks = cluster.nodes.map(({ machine }) => machine.disk.faults);
     for (const { hungPaths } of disks) hungPaths.add("/");
     for (let round = 0; round < 4; round++) expect(await cluster.write("t", 10)).toBe(false);
     for (const { hungPaths } of disks) hungPaths.clear();
+    await cluster.world.runFor(10_000);
+    const set = { "ottla.slow.broker.threshold.ms": -1 };
+    await cluster.run(cluster.admin.alterConfigs([{ subject: { type: "allBrokers" }, set }]));
     disks[sick - 1]!.syncMs = [3_000, 4_000];
     for (let round = 0; round < 5; round++) await cluster.write("t", 10);
     expect(partitionOf(cluster)).toMatchObject({ leader: sick, leaderEpoch: 0 });

@@ -19,9 +19,9 @@ import type { WorkerContext } from "../../connect/runtime/start-task.ts";
 import { offsetRecord } from "../../connect/state/offset-table.ts";
 import { transforms } from "../../connect/transforms/known-transforms.ts";
 import { CommittedReader } from "./committed-reader.ts";
+import type { ConnectPlan } from "./connect-plan.ts";
 import { type CheckCounts, Violation } from "./invariants.ts";
 import type { ReadRecord } from "./ledger.ts";
-import type { ConnectPlan } from "./plan.ts";
 import { Program } from "./program.ts";
 import { isCausedByFaults } from "./workload.ts";
 

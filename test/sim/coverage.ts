@@ -56,6 +56,7 @@ const ownedBy: Readonly<Record<string, Aim>> = {
   "security:": "security",
   "operator:": "operator",
   "recovery:": "recovery",
+  "slow:": "slow",
   "queues:": "queues",
   "mirror:": "mirror",
   "lifetime:": "lifetime",

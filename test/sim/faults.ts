@@ -37,6 +37,7 @@ const aimedTopics: Readonly<Record<Aim, string | null>> = {
   lifetime: null,
   queues: jobsTopic,
   outages: null,
+  slow: null,
 };
 
 function isHoldUp(kind: FaultKind): kind is (typeof holdUpKinds)[number] {

@@ -18,7 +18,7 @@ const steadyMs = 4_000;
 /** For restarts, elections, dead connections and the timeouts of clients. */
 const slackMs = 15_000;
 
-interface RunDeps {
+export interface RunDeps {
   readonly plan: Plan;
   readonly cluster: SimCluster;
   readonly checks: CheckCounts;

@@ -7,6 +7,7 @@
 import type { DiskFaults } from "../../base/virtual/disk-mount.ts";
 import type { NetworkSettings } from "../../base/virtual/network-ends.ts";
 import { SeededRandom } from "../../base/virtual/seeded-random.ts";
+import { type ConnectPlan, connectPlanOf } from "./connect-plan.ts";
 import { queuePlanOf } from "./queues/plan.ts";
 import { regressionSeeds } from "./regression-seeds.ts";
 import { securitySettings } from "./secure-listener.ts";
@@ -84,6 +85,7 @@ const expirySettings: Readonly<Record<string, string>> = {
 export function planOf(seed: string): Plan {
   const plan = commonPlanOf(seed);
   if (aimOf(seed) === "recovery") return recoveryPlanOf(plan);
+  if (aimOf(seed) === "slow") return slowPlanOf(plan);
   if (aimOf(seed) !== "operator") return plan;
   const nodes = new SeededRandom(seed).fork("nodes").pick([1, 3, 3]);
   const settings = { ...plan.settings, "ottla.flush.policy": "durable", "replica.lag.time.max.ms": "2000" };
@@ -95,6 +97,26 @@ export function planOf(seed: string): Plan {
     directories: 2,
     flushPolicy: "durable",
     settings,
+  };
+}
+
+/** With shorter timeouts than the defaults, a slow node would count as dead. */
+function slowPlanOf(plan: Plan): Plan {
+  const settings = {
+    ...plan.settings,
+    "broker.session.timeout.ms": "1500",
+    "broker.heartbeat.interval.ms": "250",
+    "controller.quorum.election.timeout.ms": "1000",
+    "replica.lag.time.max.ms": "5000",
+  };
+  return {
+    ...plan,
+    settings,
+    machines: new SeededRandom(plan.seed).fork("nodes").pick([3, plan.brokers, plan.brokers]),
+    network: { ...plan.network, delayMs: [0.05, 2] },
+    disk: { syncMs: [0.2, 3] },
+    load: { ...plan.load, everyMs: 100 },
+    faultsForMs: 8_000,
   };
 }
 
@@ -533,47 +555,6 @@ function streamsPlanOf(seed: string): StreamsPlan | null {
     copies: random.pick([0, 0, 1]),
     commitIntervalMs: random.pick([20, 100, 400]),
     cacheEntries: random.pick([0, 10, 100_000]),
-    settings: {
-      "transaction.state.log.num.partitions": String(1 + random.below(3)),
-      "offsets.topic.num.partitions": String(1 + random.below(3)),
-      "group.initial.rebalance.delay.ms": "100",
-      "group.min.session.timeout.ms": "1000",
-    },
-  };
-}
-
-export interface ConnectPlan {
-  readonly workers: number;
-  /** The number of source partitions. */
-  readonly parts: number;
-  readonly partitions: number;
-  readonly tasks: number;
-  readonly isExactlyOnce: boolean;
-  /** The source is running before the faults begin. Otherwise they often keep it from starting at all. */
-  readonly startsEarly: boolean;
-  /** The share of random crashes, stalls and stops that workers are spared. With 0, they mostly rebalance. */
-  readonly calmness: number;
-  /** How often the external system fails. */
-  readonly failures: number;
-  /** How often a user changes the configuration. */
-  readonly changes: number;
-  /** Broker settings. */
-  readonly settings: Readonly<Record<string, string>>;
-}
-
-function connectPlanOf(seed: string): ConnectPlan | null {
-  if (aimOf(seed) !== "connect") return null;
-  const random = new SeededRandom(seed).fork("connecting");
-  return {
-    workers: 1 + random.below(3),
-    parts: 1 + random.below(4),
-    partitions: 1 + random.below(3),
-    tasks: 1 + random.below(3),
-    isExactlyOnce: random.chance(0.6),
-    startsEarly: random.fork("start").chance(0.75),
-    calmness: random.fork("calmness").pick([0, 0.5, 0.8]),
-    failures: random.pick([0, 0.05, 0.2]),
-    changes: random.pick([0, 0, 0.01]),
     settings: {
       "transaction.state.log.num.partitions": String(1 + random.below(3)),
       "offsets.topic.num.partitions": String(1 + random.below(3)),

@@ -33,6 +33,7 @@ import { RetentionLoad, retentionTopic } from "./retention-load.ts";
 import { SecurityLoad, securityMachines } from "./security-load.ts";
 import { SimCluster } from "./sim-cluster.ts";
 import type { SimNode } from "./sim-node.ts";
+import { SlowNode } from "./slow-node.ts";
 import { StreamsLoad } from "./streams-load.ts";
 import { aimOf } from "./subjects.ts";
 import { changingTopic, hasTopicChanges, TopicChanges } from "./topic-changes.ts";
@@ -219,6 +220,7 @@ class Run {
     const loads = [workload, retention, topicChanges, groupLoad, compaction, transactions, streams, connect];
     for (const load of [...loads, this.changelog, this.security, this.queues])
       if (load) await this.#settles("topics are created", load.prepare(), readyWithinMs);
+    const slowNode = aimOf(this.plan.seed) === "slow" ? await this.#slowDown() : null;
     this.phase = "faults";
     workload.begin();
     this.endProbes.begin();
@@ -237,6 +239,7 @@ class Run {
     this.faults.begin();
     await world.runFor(this.plan.faultsForMs);
     this.phase = "heal";
+    slowNode?.end();
     this.faults.heal();
     const isHealthy = (): boolean => this.#isHealthy();
     await this.#until("all brokers are back and all replicas in sync", isHealthy, recoveredWithinMs);
@@ -244,6 +247,7 @@ class Run {
     const ends = Promise.all([
       workload.end(),
       this.endProbes.end(),
+      slowNode?.probes.end(),
       retention?.end(),
       topicChanges?.end(),
       compaction?.end(),
@@ -261,6 +265,7 @@ class Run {
     if (carried) await this.#settles("Connect has ended", carried, recoveredWithinMs + verifiedWithinMs);
     this.phase = "verify";
     await this.#verify();
+    if (slowNode) this.ledger.verify(probedTopic, await this.#readAll(probedTopic));
     // A pause that began before the faults ended may have lasted until now.
     await this.#until("all replicas stay in sync", isHealthy, recoveredWithinMs);
     this.checkers.final();
@@ -290,6 +295,14 @@ class Run {
     await this.#until("the absent broker is in sync", () => this.#isHealthy(), recoveredWithinMs);
     await world.runFor(500);
     this.checkers.final();
+  }
+
+  async #slowDown(): Promise<SlowNode> {
+    this.phase = "slow node";
+    const slowNode = new SlowNode(this, () => this.describe());
+    await this.#settles("the probes have written", slowNode.probes.begin(), readyWithinMs);
+    await slowNode.begin();
+    return slowNode;
   }
 
   async #outlastFault(): Promise<void> {

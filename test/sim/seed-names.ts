@@ -19,6 +19,7 @@ export function mixedSeeds(general: number, perAim: number): string[] {
     "security",
     "machines",
     "outages",
+    "slow",
     "operator",
     "recovery",
     "mirror",

@@ -126,6 +126,7 @@ export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>
     slowDisk: 1,
     slowLink: 2,
   },
+  slow: { processCrash: 3, powerCut: 3, gracefulStop: 2, isolation: 3, oneWayCut: 2, pause: 2, reset: 2 },
   operator: {},
   recovery: {},
   mirror: {},
@@ -152,6 +153,7 @@ export const aims = [
   "mirror",
   "queues",
   "lifetime",
+  "slow",
 ] as const;
 
 export type Aim = (typeof aims)[number];
@@ -173,6 +175,7 @@ export function takesPart(seed: string, aim: Aim | null, byChance: boolean): boo
   if (own === "absences") return aim === "compaction" || aim === "transactions";
   // Replicas move within and between machines, and the internal topics must be placed too.
   if (own === "machines") return aim === "moves" || (aim === "groups" && byChance);
+  if (own === "slow") return byChance && (aim === "moves" || aim === "groups" || aim === "transactions");
   return own === aim;
 }
 

@@ -38,6 +38,7 @@ export class WriteProbes {
   readonly #probes: Probe[] = [];
   readonly #running: Promise<void>[] = [];
   readonly #clients: { close(): Promise<void> }[] = [];
+  #longestProduceMs = 0;
   #isOver = false;
 
   constructor(options: WriteProbesOptions) {
@@ -57,6 +58,13 @@ export class WriteProbes {
 
   #steadyForMs({ beganMs, troubledMs }: Probe): number {
     return this.#nowMs - beganMs > slowMs + pauseMs ? 0 : this.#nowMs - troubledMs;
+  }
+
+  /** The slowest record that was acknowledged since the last call; 0 if there was none. */
+  takeLongestProduceMs(): number {
+    const longestMs = this.#longestProduceMs;
+    this.#longestProduceMs = 0;
+    return longestMs;
   }
 
   /** The probes that had trouble within `ms`. */
@@ -107,8 +115,10 @@ export class WriteProbes {
     return this.#keep(name, async (number) => {
       const record = ledger.send({ topic: probedTopic, key: name, number, producer: name, isSafe: true });
       const value = `${record.id} ${"x".repeat(1_000)}`;
+      const sentMs = this.#nowMs;
       try {
         const delivery = await producer.send({ topic: probedTopic, partition, key: name, value });
+        this.#longestProduceMs = Math.max(this.#longestProduceMs, this.#nowMs - sentMs);
         ledger.acknowledge(record, delivery);
         if (delivery.offset >= 0) onAcknowledged(probedTopic, partition, delivery.offset);
       } catch (error) {

@@ -2,6 +2,9 @@
 // scripts/generate-peer-types.ts: change the .proto, not this file.
 import type { EnumTable, MessageTable } from "../table-codec.ts";
 
+export type SlowPart = "disk" | "cpu" | "network";
+export const slowPartTable: EnumTable = { values: ["disk", "cpu", "network"] };
+
 export type RaftMessageKind = "hello" | "preVote" | "preVoteReply" | "vote" | "voteReply" | "append" | "appendReply" | "snapshot" | "snapshotReply" | "timeoutNow" | "voters";
 export const raftMessageKindTable: EnumTable = { values: ["hello", "preVote", "preVoteReply", "vote", "voteReply", "append", "appendReply", "snapshot", "snapshotReply", "timeoutNow", "voters"] };
 
@@ -288,6 +291,52 @@ export const allocateProducerIdsResponseTable: MessageTable<AllocateProducerIdsR
   ],
 };
 
+/** A broker's delays and load in the last few seconds. Its delay is that of its slowest part. */
+export interface BrokerSpeed {
+  part: SlowPart;
+  /** The delay that half of the samples reached, and the one that nearly all did. */
+  usualMs: number;
+  lastingMs: number;
+  /** Of the main thread. 0 if unknown, as is the next. */
+  cpuPercent: number;
+  diskKibPerSecond: number;
+  /** Produced and fetched. */
+  clientKibPerSecond: number;
+}
+
+export const brokerSpeedTable: MessageTable<BrokerSpeed> = {
+  name: "BrokerSpeed",
+  fields: [
+    { id: 1, name: "part", type: slowPartTable },
+    { id: 2, name: "usualMs", type: "uint32" },
+    { id: 3, name: "lastingMs", type: "uint32" },
+    { id: 4, name: "cpuPercent", type: "uint32" },
+    { id: 5, name: "diskKibPerSecond", type: "uint32" },
+    { id: 6, name: "clientKibPerSecond", type: "uint32" },
+  ],
+};
+
+/** The controller's verdict that a broker is slow. All brokers of its node are set aside. */
+export interface SlowBroker {
+  nodeId: number;
+  brokerEpoch: number;
+  part: SlowPart;
+  delayMs: number;
+  /** The typical delay of the other nodes. */
+  peersMs: number;
+}
+
+export const slowBrokerTable: MessageTable<SlowBroker> = {
+  name: "SlowBroker",
+  fields: [
+    { id: 1, name: "nodeId", type: "uint32" },
+    { id: 2, name: "brokerEpoch", type: "sint64" },
+    { id: 3, name: "part", type: slowPartTable },
+    { id: 4, name: "delayMs", type: "uint32" },
+    { id: 5, name: "peersMs", type: "uint32" },
+  ],
+};
+
 export interface SessionBeat {
   nodeId: number;
   brokerEpoch: number;
@@ -304,6 +353,10 @@ export interface SessionBeat {
   /** Unfenced brokers that this one cannot connect to. */
   unreachableBrokerIds: number[];
   leaderlessLogs: LogEnd[];
+  /** Null if the broker does not measure it, as before release 0.6. */
+  speed: BrokerSpeed | null;
+  /** From the last response, for the next controller. */
+  slowBroker: SlowBroker | null;
 }
 
 export const sessionBeatTable: MessageTable<SessionBeat> = {
@@ -318,6 +371,8 @@ export const sessionBeatTable: MessageTable<SessionBeat> = {
     { id: 7, name: "strainedDirectoryIds", type: "string", repeated: true },
     { id: 8, name: "unreachableBrokerIds", type: "uint32", repeated: true },
     { id: 12, name: "leaderlessLogs", type: logEndTable, repeated: true },
+    { id: 13, name: "speed", type: brokerSpeedTable, optional: true },
+    { id: 14, name: "slowBroker", type: slowBrokerTable, optional: true },
   ],
 };
 
@@ -327,6 +382,7 @@ export interface SessionAnswer {
   fenced: boolean;
   /** The broker asked to shut down, and may do so: it leads no partition, and the other brokers know that. */
   shouldShutdown: boolean;
+  slowBroker: SlowBroker | null;
 }
 
 export const sessionAnswerTable: MessageTable<SessionAnswer> = {
@@ -335,6 +391,7 @@ export const sessionAnswerTable: MessageTable<SessionAnswer> = {
     { id: 1, name: "errorCode", type: "sint32" },
     { id: 2, name: "fenced", type: "bool" },
     { id: 3, name: "shouldShutdown", type: "bool" },
+    { id: 4, name: "slowBroker", type: slowBrokerTable, optional: true },
   ],
 };
 

@@ -71,6 +71,7 @@ export const testSettings: ControllerSettings = {
   },
   internalFactors: () => new Map(),
   replaceDeadAfterMs: () => -1,
+  slowThresholdMs: () => 100,
   leaderRebalance: () => ({ isEnabled: true, everyMs: 10_000, imbalancePercentMax: 10 }),
 };
 
@@ -160,6 +161,8 @@ export class DecisionHarness {
       stalledDirectoryIds: [],
       strainedDirectoryIds: [],
       unreachableBrokerIds: [],
+      speed: null,
+      slowBroker: null,
       leaderlessLogs: [],
       ...change,
     };

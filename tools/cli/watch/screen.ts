@@ -223,9 +223,16 @@ function numbers(canary: CanaryState, offsetMinutes: number): StyledLine {
 
 const bad = new Set([
   ...["session-connection-lost", "peer-connection-lost", "heartbeat-missed", "session-expired"],
-  ...["session-lost", "fenced", "unclean-election", "replica-offline", "pre-candidate"],
+  ...["session-lost", "fenced", "unclean-election", "replica-offline", "pre-candidate", "broker-set-aside"],
 ]);
-const good = new Set(["unfenced", "caught-up", "first-acknowledged-write", "elected", "started"]);
+const good = new Set([
+  "unfenced",
+  "caught-up",
+  "first-acknowledged-write",
+  "elected",
+  "started",
+  "broker-reinstated",
+]);
 /** A problem that comes this long after the previous one starts a new incident. */
 const quietMs = 5_000;
 /** Events more than this long after an incident's start are shown without a relative time. */
