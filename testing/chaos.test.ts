@@ -82,3 +82,21 @@ it(`nothing acknowledged is lost in ${rounds} rounds`, { timeout: 60_000 + round
   for await (const { key, value } of consumer) read.get(key)!.push(value);
   expect(read, story.join(", ")).toEqual(acknowledged);
 });
+
+it.each(["slow", "slowDisk"] as const)(
+  "after %s(), a broker is set aside",
+  { timeout: 120_000 },
+  async (fault) => {
+    await using cluster = await Cluster.start();
+    await cluster.createTopic(numbers, { partitions: 1 });
+    const admin = cluster.admin();
+    const leader = cluster.leaderOf(numbers.name, 0);
+    await leader[fault]();
+    await vi.waitUntil(() => leader.isSetAside, { timeout: 60_000 });
+    const inSync = async () => (await admin.describeTopics([numbers.name]))[0]!.partitions[0]!.isr;
+    await expect.poll(inSync, { timeout: 30_000 }).not.toContain(leader.id);
+    await cluster.waitForReady();
+    await leader.restart();
+    await expect.poll(inSync, { timeout: 30_000 }).toContain(leader.id);
+  },
+);

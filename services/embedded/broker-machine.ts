@@ -82,6 +82,11 @@ export class BrokerMachine {
     return this.#current === null || this.#current.life.isOver ? null : this.#current.node;
   }
 
+  /** As this broker has last heard from the controller. */
+  get isSetAside(): boolean {
+    return this.node?.brokerServer?.verdict.slowBroker?.nodeId === this.id;
+  }
+
   get metrics(): MemoryMetrics | null {
     return this.#current?.metrics ?? null;
   }

@@ -62,6 +62,14 @@ export class EmbeddedBroker {
     return this.#isCutFromBrokers || this.#deps.machine.clientCut.isCut;
   }
 
+  /**
+   * Whether the cluster has set the broker aside for being slow. That takes about 10 s, and ends about 30 s
+   * after `restoreSpeed`, or with a restart.
+   */
+  get isSetAside(): boolean {
+    return this.#deps.machine.isSetAside;
+  }
+
   /** Whether the broker runs and can communicate with the other brokers. */
   get takesPart(): boolean {
     return this.state === "running" && !this.#isCutFromBrokers;

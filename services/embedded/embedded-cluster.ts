@@ -162,7 +162,8 @@ export class EmbeddedCluster {
   /**
    * Waits until the cluster is stable: each broker that runs and is not isolated from the others serves
    * clients, the others are fenced, each partition has a leader, and all replicas on serving brokers are in
-   * sync. Throws ClusterError NOT_READY with the reasons, or HALTED when a broker stopped itself.
+   * sync, unless their broker is set aside. Throws ClusterError NOT_READY with the reasons, or HALTED when a
+   * broker stopped itself.
    */
   async waitForReady(options: { readonly timeoutMs?: number } = {}): Promise<void> {
     if (this.#plan.secure) await this.waitForMetadata("waitForReady", options.timeoutMs);
@@ -287,19 +288,24 @@ function differencesSeenBy(
     if (!reachable.has(other.id) && !isFenced)
       reasons.push(`broker ${id} has not noticed that ${other.id} is down`);
   }
+  const asideId = all.find(({ isSetAside }) => isSetAside)?.id;
   for (const topic of node.image.topics.values()) {
     for (const partition of topic.partitions) {
-      const reason = whyPartitionUnsettled(partition, reachable);
+      const reason = whyPartitionUnsettled(partition, reachable, asideId);
       if (reason !== null) reasons.push(`${topic.name}-${partition.partition} ${reason}`);
     }
   }
   return [...new Set(reasons)];
 }
 
-function whyPartitionUnsettled(partition: PartitionImage, reachable: ReadonlySet<number>): string | null {
+function whyPartitionUnsettled(
+  partition: PartitionImage,
+  reachable: ReadonlySet<number>,
+  asideId: number | undefined,
+): string | null {
   const replicas = partition.replicas.filter((id) => reachable.has(id));
   if (replicas.length === 0) return null;
   if (!reachable.has(partition.leader)) return "has no leader";
-  const late = replicas.filter((id) => !partition.isr.includes(id));
+  const late = replicas.filter((id) => id !== asideId && !partition.isr.includes(id));
   return late.length === 0 ? null : `has replicas that are not in sync: ${late.join(", ")}`;
 }

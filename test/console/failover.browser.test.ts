@@ -79,7 +79,19 @@ it("shows the failover of a killed controller, and of a paused broker", options,
   await button(`Slow disk of broker ${id}`).click();
   await page.getByText(`ottla chaos slow-disk ${id} --data`).waitFor();
   await tile(id).getByText("Syncs +200 ms").waitFor();
+  await page
+    .locator(".notes")
+    .getByText(/a sync of its disk takes/)
+    .first()
+    .waitFor();
   await tab.checkLayout("failover-slow");
+  await tab.go("");
+  await page
+    .getByText(/set aside for being slow/)
+    .first()
+    .waitFor();
+  await tab.checkLayout("overview-slow");
+  await tab.go("failover");
   await button(`Restore speed of broker ${id}`).click();
   await button(`Slow CPU of broker ${id}`).click();
   await tile(id).getByText("Runs 5% of the time").waitFor();

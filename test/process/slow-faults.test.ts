@@ -52,6 +52,7 @@ describe("slow brokers and killed consumers", { timeout: 300_000 }, () => {
       svg,
     ]);
     expect(report).toMatchObject({ held: true, rounds: [{ strike: "slow-disk", wasController: true }] });
+    expect(report.rounds[0]!.setAsideMs).toBeGreaterThan(0);
     expect(report.rounds[0]!.delay.longestMs).toBeGreaterThan(200);
     expect(readFileSync(svg, "utf8")).toMatch(/slow disk of the controller, 1 round.*<title>longest \d/s);
   });

@@ -53,6 +53,8 @@ const labels: ReadonlyMap<string, string> = new Map([
   ["elected", "elected"],
   ["fenced", "fences"],
   ["unfenced", "unfences"],
+  ["broker-set-aside", "sets aside"],
+  ["broker-reinstated", "reinstates"],
   ["became-leader", "new leader"],
   ["in-sync-shrunk", "shrinks ISR"],
   ["first-acknowledged-write", "first write"],
@@ -86,5 +88,5 @@ function textOf(event: NodeEvent, count: number): string | null {
 function labelOf({ node, kind, detail }: NodeEvent): string | null {
   const label = labels.get(kind);
   if (label === undefined || (kind === "elected" && detail.node !== node)) return null;
-  return kind.endsWith("fenced") ? `${label} ${Number(detail.broker)}` : label;
+  return kind.endsWith("fenced") || kind.startsWith("broker-") ? `${label} ${Number(detail.broker)}` : label;
 }
