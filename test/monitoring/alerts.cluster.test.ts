@@ -193,6 +193,7 @@ describe("a cluster under load", options, () => {
     const names = await prometheus.api<string[]>("label/__name__/values");
     names.push(
       "ottla_node_problems",
+      "ottla_slow_broker_delay_ms",
       "ottla_groups_lag_unknown_partitions",
       "ottla_tls_certificate_expiry_days",
       "ottla_mirror_problems",

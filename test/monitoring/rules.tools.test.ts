@@ -105,6 +105,14 @@ describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () =>
       [],
     ],
     ["a note", { [of("ottla_node_problems", { kind: "logs-set-aside" })]: () => 1 }, []],
+    [
+      "a slow broker",
+      {
+        [of("ottla_node_problems", { kind: "slow-broker" })]: () => 1,
+        [of("ottla_slow_broker_delay_ms", { broker: "2", part: "disk" })]: () => 200,
+      },
+      ["SlowBroker"],
+    ],
     ["a hung disk", { [of("ottla_node_problems", { kind: "disk-hung" })]: () => 1 }, ["NodeProblem"]],
     [
       "a crash loop",

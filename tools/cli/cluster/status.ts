@@ -5,6 +5,7 @@ import { typedCommand } from "../../../base/shell-command.ts";
 import type { ClusterDescription } from "../../../client/index.ts";
 import { firstTexts, type MirrorSummary } from "../../operations/mirror/summary.ts";
 import { type ClusterReport, isUp } from "../../operations/status/cluster-report.ts";
+import { isSetAside } from "../../operations/status/findings.ts";
 import { clusterStatus } from "../../operations/status/inspect-cluster.ts";
 import { laggingReplicas, partitionsByCondition } from "../../operations/status/partition-health.ts";
 import { connectionArguments, connectionOf } from "../options/connection.ts";
@@ -95,7 +96,8 @@ function show(report: ClusterReport, notes: readonly string[], mirrors: MirrorSu
   print(`cluster ${clusterId}, ${controller === "none" ? "no controller" : `controller ${controller}`}`);
   const rows = brokers.map((broker) => {
     const { leads, replicas, inSync } = heldBy(report, broker.id);
-    const state = broker.noAnswer !== null ? "no answer" : broker.isFenced ? "fenced" : "up";
+    const running = isSetAside(report, broker.id) ? "set aside" : "up";
+    const state = broker.noAnswer !== null ? "no answer" : broker.isFenced ? "fenced" : running;
     return [broker.id, broker.address, broker.rack, leads, replicas, inSync, state];
   });
   print(table(["broker", "address", "rack", "leads", "replicas", "in sync", "state"], rows));

@@ -47,6 +47,10 @@ export function findingsOf(report: ClusterReport, command: CommandLine): Finding
 
 // ---- Brokers ----
 
+export function isSetAside({ reportedProblems }: ClusterReport, id: number): boolean {
+  return reportedProblems.get(id)?.some(({ kind }) => kind === "slow-broker") === true;
+}
+
 /** A node starts and stops as a whole, so an extra broker that is down while its node is up was left out. */
 function leftOutBrokers({ brokers, topics }: ClusterReport, command: CommandLine): Finding[] {
   return brokers.flatMap(({ id, parentId, isFenced, noAnswer }) => {
@@ -213,7 +217,10 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
   const idsIn = (ids: readonly number[]): string => [...new Set(ids)].sort((a, b) => a - b).join(", ");
   const laggingIn = (some: readonly PartitionState[]): string => idsIn(some.flatMap(laggingReplicas));
   const unfollowed = unfollowedLeaders(report, command);
-  const behind = outOfSync.filter(({ leader }) => !unfollowed.includes(leader));
+  const { spared = [], behind = [] } = Object.groupBy(
+    outOfSync.filter(({ leader }) => !unfollowed.includes(leader)),
+    (one) => (laggingReplicas(one).every((id) => isSetAside(report, id)) ? "spared" : "behind"),
+  );
   const unlisted = new Set(partitions.flatMap(({ replicas }) => replicas));
   for (const { id } of brokers) unlisted.delete(id);
   const state = (some: readonly PartitionState[], what: string, remedy: string): Finding[] => {
@@ -232,6 +239,11 @@ function partitionFindings(report: ClusterReport, command: CommandLine): Finding
           `ottla.peer.advertised.listener of broker ${id}`,
       );
     }),
+    ...state(
+      spared,
+      "under-replicated",
+      `Stop no other broker while broker ${laggingIn(spared)} is set aside`,
+    ),
     ...state(behind, "under-replicated", `Wait until broker ${laggingIn(behind)} is up and has caught up`),
   ];
   const problems = [

@@ -138,11 +138,22 @@ groups:
           description: "Find the partition in the controller's log, and have its producers resend what is missing."
           runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlauncleanelection'
 
+      # The window bridges the short returns of a broker that keeps relapsing.
+      - alert: OttlaSlowBroker
+        expr: |-
+          max by (ottla_cluster, broker, part) (max_over_time(ottla_slow_broker_delay_ms{ottla_cluster!=""}[2m]))
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Broker {{ $labels.broker }} is set aside: its {{ $labels.part }} adds {{ $value }} ms.'
+          description: "Repair or drain it before you stop another broker."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaslowbroker'
+
       # The excluded kinds need no action, or have alerts of their own.
       - alert: OttlaNodeProblem
         expr: |-
           ottla_node_problems{ottla_cluster!="", kind!~"logs-set-aside|directory-outdated|voters-unlisted",
-            kind!="compression-dormant",
+            kind!~"compression-dormant|slow-broker",
             kind!~"no-quorum|below-min-isr|commits-stalled|disk-full|directory-failed|directory-missing"} > 0
         for: 5m
         labels: { severity: warning }
