@@ -186,6 +186,7 @@ function replyToVote(state: RaftState, message: RaftMessage, granted: boolean): 
 /** Handles a vote response for the current term, or a granted pre-vote for the next one. */
 export function onBallot(state: RaftState, message: RaftMessage): void {
   const isPre = message.kind === "preVoteReply";
+  if (!isPre && message.granted) resumeElection(state);
   if (state.role !== (isPre ? "preCandidate" : "candidate")) return;
   if (isPre && message.granted && message.term !== state.term + 1) return;
   if (state.lacksHistory || !state.voterSet.has(message.fromId, message.fromDirectoryId)) return;
@@ -198,6 +199,19 @@ export function onBallot(state: RaftState, message: RaftMessage): void {
   }
   const refused = [...state.ballots.values()].filter((isGranted) => !isGranted).length;
   if (refused > voters.length - majority) becomeFollower(state, state.term, -1);
+}
+
+/**
+ * A vote counts even after the election has timed out, as long as the term is the same. Otherwise a voter
+ * that needs longer than the timeout to store its vote could never help to elect a leader.
+ */
+function resumeElection(state: RaftState): void {
+  const ballots = state.overdueBallots;
+  if (state.role !== "preCandidate" || ballots === null) return;
+  leaveRole(state);
+  state.role = "candidate";
+  for (const [id, isGranted] of ballots) state.ballots.set(id, isGranted);
+  if (state.persistNumber === state.persistedNumber) state.ballots.set(state.nodeId, true);
 }
 
 /** The leader asks this node to take over. */
@@ -229,6 +243,8 @@ export function becomeFollower(state: RaftState, term: number, leaderId: number)
 }
 
 function becomePreCandidate(state: RaftState): void {
+  if (state.role !== "preCandidate")
+    state.overdueBallots = state.role === "candidate" ? new Map(state.ballots) : null;
   leaveRole(state);
   state.role = "preCandidate";
   state.connectedVoters = null;

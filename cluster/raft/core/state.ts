@@ -90,6 +90,8 @@ export class RaftState {
   electionTimeout = 0;
   /** The number of campaigns since this node last heard from a leader. */
   campaigns = 0;
+  /** Pre-candidate: the ballots of its election in this term, which has timed out; null if it had none. */
+  overdueBallots: Map<number, boolean> | null = null;
   /**
    * Voters that have connected to this node since its start; null once it has heard a leader or campaigned.
    */
