@@ -11,7 +11,6 @@ export type { CloseOptions } from "./consumer/call-types.ts";
 export { ConsumerClient } from "./consumer/consumer.ts";
 export { Announcements, isHttpUrl, readMemberData } from "./group/announcements.ts";
 export { CoordinatorConnection } from "./group/coordinator-connection.ts";
-export type { Presence } from "./group/presence.ts";
 export { ProducerClient } from "./producer/producer.ts";
 export type { Transaction } from "./producer/transaction.ts";
 export { RegistryClient } from "./schemas/registry-client.ts";

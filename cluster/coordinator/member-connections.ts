@@ -56,12 +56,18 @@ export class MemberConnections<Connection> {
     } else if (member.connections.size === 0) {
       member.sinceMs = nowMs;
       if (member.presence !== null) member.presence.isClosedByClient = false;
-      this.#lastReturnMs = nowMs;
-      this.#suspects.clear();
-    }
+      this.#excuseAll(nowMs);
+    } else if (kind === "presence" && member.presence && !member.connections.has(member.presence.connection))
+      this.#excuseAll(nowMs);
     member.connections.add(connection);
     member.graceMs = graceMs ?? member.graceMs;
     if (kind === "presence") member.presence = { connection, isClosedByClient: false };
+  }
+
+  /** A live member has replaced its presence connection, or all of its connections. */
+  #excuseAll(nowMs: number): void {
+    this.#lastReturnMs = nowMs;
+    this.#suspects.clear();
   }
 
   closed(memberId: string, connection: Connection, isClosedByClient: boolean, nowMs: number): void {

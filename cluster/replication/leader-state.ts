@@ -75,6 +75,8 @@ const recordOverdueMs = 10_000;
 const lateEffectMs = 10_000;
 /** The high watermark waits for a follower that is about to join if it is at most this far behind. */
 const joiningLagMsMax = 500;
+/** A follower that has reached this many goals is as close as its network lets it get. */
+const goalsToConverge = 6;
 /** A slow follower stays in an ISR that would otherwise be smaller, whatever min.insync.replicas is. */
 const copiesMin = 2;
 
@@ -225,6 +227,7 @@ export class LeaderState {
     if (position.brokerEpoch < follower.brokerEpoch) return false;
     if (position.readOffset < follower.readOffset && !this.isr.includes(nodeId)) follower.fellBack();
     follower.report(position, this.#end, nowMs);
+    if (this.isr.includes(nodeId)) follower.goalsReached = 0;
     return true;
   }
 
@@ -283,18 +286,20 @@ export class LeaderState {
     if (this.#mayJoinLate(id, nowMs)) return true;
     if (!this.#isEligible(follower) || this.#canSpare(id, this.isr)) return false;
     const { lagTimeMaxMs, countsDurable } = this.#settings;
-    // A slow follower that is needed may never get any closer.
-    const lagMs = this.#brokerStatus(id).isSetAside ? lagTimeMaxMs : Math.min(lagTimeMaxMs, joiningLagMsMax);
+    const getsNoCloser = this.#brokerStatus(id).isSetAside || follower.goalsReached >= goalsToConverge;
+    const lagMs = getsNoCloser ? lagTimeMaxMs : Math.min(lagTimeMaxMs, joiningLagMsMax);
     return follower.isCaughtUp({ leaderEnd: this.#end, nowMs, lagTimeMaxMs: lagMs, countsDurable });
   }
 
   /**
    * True if the replication throttles apply to the follower. They must not delay the high watermark, nor make
-   * a slow follower fall behind, which may be needed at any moment.
+   * a follower that is set aside fall behind, nor hold it up once it is needed.
    */
   mayThrottle(id: number, nowMs: number): boolean {
     const follower = this.#followers.get(id);
-    return follower === undefined || !(this.#isWaitedFor(follower, nowMs) || this.#isSetAside(id));
+    if (follower === undefined) return true;
+    if (this.#isWaitedFor(follower, nowMs)) return false;
+    return !this.#isSetAside(id) || (this.#canSpare(id, this.isr) && !this.#isCaughtUp(follower, nowMs));
   }
 
   /** A replica that is being added has to join once, or its reassignment would never complete. */
@@ -302,11 +307,16 @@ export class LeaderState {
     return this.#brokerStatus(id).isSetAside === true && !this.#committed.adding.includes(id);
   }
 
-  /** True if `id` is a slow follower, and enough of the other `members` are there to stay. */
+  /**
+   * True if `id` is a slow follower, enough of the other `members` are there to stay, and it is not the only
+   * one that would survive the loss of their rack.
+   */
   #canSpare(id: number, members: readonly number[]): boolean {
     if (id === this.nodeId || !this.#isSetAside(id)) return false;
     const { removing = [] } = this.#committed;
     const others = members.filter((one) => !this.#brokerStatus(one).isSetAside && !removing.includes(one));
+    const racks = new Set(others.map((one) => this.#brokerStatus(one).rack));
+    if (racks.size === 1 && !racks.has(this.#brokerStatus(id).rack)) return false;
     return others.length >= Math.max(copiesMin, this.#settings.minInsyncReplicas);
   }
 

@@ -28,10 +28,13 @@ export interface BrokerStatus {
   eligible: boolean;
   /** True if the controller has found the broker's node to be slow. */
   isSetAside?: boolean;
+  rack?: string | null;
 }
 
 export class RemoteReplica {
   readonly nodeId: number;
+  /** How many goals it has reached since it last connected, left the ISR or lost records. */
+  goalsReached = 0;
   #brokerEpoch = -1;
   #directoryId: Uuid = zeroUuid;
   #readOffset = unknownOffset;
@@ -61,6 +64,7 @@ export class RemoteReplica {
 
   disconnect(): void {
     this.#isConnected = false;
+    this.goalsReached = 0;
   }
 
   get brokerEpoch(): number {
@@ -92,6 +96,7 @@ export class RemoteReplica {
   report(position: ReportedPosition, leaderEnd: number, nowMs: number): void {
     if (position.readOffset >= this.#goal) {
       this.#lastCaughtUpMs = Math.max(this.#lastCaughtUpMs, this.#goalMs);
+      this.goalsReached++;
       this.#goal = leaderEnd;
       this.#goalMs = nowMs;
     }
@@ -108,6 +113,7 @@ export class RemoteReplica {
 
   /** The follower has lost records, for example with its disk, so its earlier progress does not count. */
   fellBack(): void {
+    this.goalsReached = 0;
     this.#lastCaughtUpMs = Number.NEGATIVE_INFINITY;
   }
 

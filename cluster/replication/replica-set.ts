@@ -231,6 +231,7 @@ export class ReplicaSet implements PartitionOwner {
     return {
       epoch: broker.epoch,
       eligible: !broker.fenced && !broker.inControlledShutdown,
+      rack: broker.rack,
       isSetAside: this.#asideIds.includes(nodeId),
     };
   }

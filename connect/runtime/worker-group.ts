@@ -6,10 +6,9 @@ import {
   actionForFailure,
   asError,
   type ConnectionOptions,
-  defaultDisconnectGraceMs,
   type ErrorAction,
 } from "../../client/core.ts";
-import { Cluster, CoordinatorConnection, type Presence, WakeSignal } from "../../client/shells.ts";
+import { Cluster, CoordinatorConnection, WakeSignal } from "../../client/shells.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 
@@ -43,7 +42,6 @@ export class WorkerGroup {
   readonly #deps: WorkerGroupDeps;
   readonly #cluster: Cluster;
   readonly #coordinator: CoordinatorConnection;
-  readonly #presence: Presence;
   readonly #wake = new WakeSignal();
   readonly #backoff: Backoff;
   #memberId = "";
@@ -58,7 +56,6 @@ export class WorkerGroup {
     this.#deps = deps;
     this.#cluster = new Cluster(env, connection);
     this.#coordinator = new CoordinatorConnection(env, this.#cluster, connection, groupId);
-    this.#presence = this.#coordinator.newPresence(defaultDisconnectGraceMs);
     this.#backoff = this.#coordinator.backoff();
   }
 
@@ -120,7 +117,6 @@ export class WorkerGroup {
         sessionTimeoutMs,
         ...(version >= 1 ? { rebalanceTimeoutMs } : {}),
         memberId: this.#memberId,
-        disconnectGraceMs: this.#presence.graceMs,
         protocolType,
         protocols: [{ name: protocolName, metadata: this.#deps.data() }],
       });
@@ -172,16 +168,10 @@ export class WorkerGroup {
 
   async #heartbeat(): Promise<ErrorAction> {
     const { groupId, sessionTimeoutMs } = this.#deps;
-    const body = {
-      groupId,
-      generationId: this.#generation,
-      memberId: this.#memberId,
-      disconnectGraceMs: this.#presence.graceMs,
-    };
+    const body = { groupId, generationId: this.#generation, memberId: this.#memberId };
     try {
       const timeoutMs = Math.max(1_000, sessionTimeoutMs / 3);
       const response = await this.#coordinator.request("group", apis.Heartbeat, () => body, { timeoutMs });
-      if (response.asksForPresence) this.#presence.open(body.memberId);
       return actionFor("heartbeat", response.errorCode, response);
     } catch (error) {
       return actionForFailure(error);
@@ -199,7 +189,6 @@ export class WorkerGroup {
         version < 3 ? { groupId, memberId } : { groupId, members: [{ memberId, groupInstanceId: null }] };
       await this.#coordinator.request("control", apis.LeaveGroup, body, { timeoutMs: 2_000 }).catch(() => {});
     }
-    this.#presence.close();
     this.#cluster.close();
     await this.#running;
   }

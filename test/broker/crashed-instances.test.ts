@@ -45,8 +45,8 @@ it.each([
   },
 );
 
-it("a Connect worker is replaced without a probe of its port", async () => {
-  const { world, bootstrap } = await VirtualBrokers.start(1);
+it("a Connect worker keeps its session, because its tasks may run until that expires", async () => {
+  const { world, bootstrap } = await VirtualBrokers.start(1, { "ottla.group.disconnect.grace.ms": 1_000 });
   let workers = 0;
   const [kill] = ["first", "second"].map((name) => {
     const kill = startKillable(world.addNode(name));
@@ -70,6 +70,8 @@ it("a Connect worker is replaced without a probe of its port", async () => {
   await world.runFor(5_000);
   expect(workers).toBe(2);
   kill!();
-  await world.runFor(2_000);
+  await world.runFor(9_000);
+  expect(workers).toBe(2);
+  await world.runFor(3_000);
   expect(workers).toBe(1);
 });

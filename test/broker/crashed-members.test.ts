@@ -153,6 +153,17 @@ describe.each(["classic", "consumer"] as const)("%s protocol", (groupProtocol) =
     expect(changes()).toBe(0);
   });
 
+  it("does not rebalance when a proxy reloads, and closes its old connections one by one", async () => {
+    const { world, a, b, changes } = await startGroup([plain, plain]);
+    a.machine.pause(3_000);
+    for (const socket of [...a.sockets, ...b.sockets]) {
+      socket.end();
+      await world.runFor(100);
+    }
+    await world.runFor(8_000);
+    expect(changes()).toBe(0);
+  });
+
   it("keeps a blocked member whose connections are reset, or closed by the broker", async () => {
     const { world, a, changes } = await startGroup([plain, plain], 1, { "connections.max.idle.ms": 2_000 });
     a.machine.pause(8_000);

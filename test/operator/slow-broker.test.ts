@@ -96,6 +96,26 @@ describe("a slow broker", () => {
     expect(isrOf(cluster)).toBe("1,2,4");
   });
 
+  it("helps to elect a controller although it takes seconds to store its vote", async () => {
+    const cluster = await VirtualBrokers.start(3);
+    await create(cluster, "t", [1, 2, 3], 2);
+    slowDown(cluster, cluster.node(1), "disk", 1_000);
+    await cluster.until("it is out", () => isrOf(cluster) === "2,3");
+    const controller = cluster.nodes.find(({ running }) => running!.raft.isLeader())!;
+    controller.crash({ kind: "process" });
+    await cluster.world.runFor(20_000);
+    expect(isrOf(cluster)).toBe(`1,${5 - controller.id}`);
+  });
+
+  it("stays in sync where all other replicas share a rack", async () => {
+    const cluster = await VirtualBrokers.start(4, (id) => ({ "broker.rack": id <= 2 ? "a" : "b" }));
+    await create(cluster, "t", [1, 2, 3]);
+    await create(cluster, "alone", [1, 3, 4]);
+    slowDown(cluster, cluster.node(1), "disk", 200);
+    await cluster.world.runFor(15_000);
+    expect([isrOf(cluster), isrOf(cluster, "alone")]).toEqual(["2,3", "1,3,4"]);
+  });
+
   it("is not chased around the cluster if the delay follows a partition's leader", async () => {
     const cluster = await VirtualBrokers.start(3);
     await create(cluster, "t", [1, 2, 3]);
@@ -139,6 +159,14 @@ describe("routine work", () => {
       await cluster.until("it is in sync", () => isrOf(cluster) === "1,2,4");
     });
     expect(longestMs).toBeLessThan(400);
+  });
+
+  it("adds a distant replica under steady writes", async () => {
+    const cluster = await VirtualBrokers.start(4, { "ottla.slow.broker.threshold.ms": -1 });
+    await create(cluster, "t", [1, 2, 3]);
+    slowDown(cluster, cluster.node(4), "network", 600);
+    await longestWriteMs(cluster, () => reassign(cluster, [1, 2, 4]));
+    expect(isrOf(cluster)).toBe("1,2,4");
   });
 
   it("balances the leaders within 30 seconds of a full restart", async () => {

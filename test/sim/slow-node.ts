@@ -50,7 +50,7 @@ export class SlowNode {
     const part = this.#random.pick(["disk", "cpu", "network"] as const);
     const kind = this.#random.pick(["one", "one", "one", "one", "all", "slightly"] as const);
     const slow = kind === "all" ? cluster.nodes : this.#pickMachine(cluster.nodes);
-    const delayMs = kind === "slightly" ? 30 : this.#random.between(220, part === "cpu" ? 950 : 500);
+    const delayMs = kind === "slightly" ? 30 : this.#random.between(220, part === "network" ? 500 : 950);
     this.#story = `the ${part} of ${slow.map(({ name }) => name)} is ${Math.round(delayMs)} ms slow`;
     this.#ends = slow.map((node) => slowDown(cluster, node, part, delayMs));
     if (kind !== "one") {
