@@ -35,6 +35,7 @@ import { DiskSpace } from "./storage/disk-space.ts";
 import { OpenFiles } from "./storage/open-files.ts";
 
 const drainMs = 2_000;
+const lingerMsMax = 2_000;
 const strandedCheckMs = 2_000;
 
 export interface NodeOptions {
@@ -130,6 +131,8 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
     for (const one of opened) await one.close({ drainMs: 0 });
     await diskSpace.stop();
     await node.stop();
+    // gRPC waits for each peer to close its connection, and one that never does would keep this process.
+    setTimeout(() => process.exit(process.exitCode ?? 1), lingerMsMax).unref();
     throw startError(error);
   }
   if (listeners.http !== null) options.httpListens?.(listeners.http.address);
