@@ -426,6 +426,7 @@ export class BrokerServer implements MetadataFollower {
     this.#lifecycle.stop();
     this.#diskTrouble.stop();
     this.#meter.stop();
+    this.verdict.stop();
     this.reachability.stop();
     this.schemas.stop();
     this.monitoring.stop();

@@ -1,5 +1,6 @@
-// shell: acts on the controller's verdict that a node is slow. Every broker passes it to its partitions. The
-// slow node also gives up the controller's role, and reports the problem.
+// shell: acts on the controller's verdict that a node is slow. Every broker passes it to its partitions, and
+// reports it. A slow controller gives up its role, and is deposed if even that takes it too long.
+import type { Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
 import { evidenceOf, setAsideIds } from "../../cluster/controller/slow-brokers.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
@@ -10,6 +11,8 @@ import type { NodeProblem } from "../problems/node-problem.ts";
 
 /** The controller decides nothing during a transfer, so attempts that fail must be rare. */
 const transferEveryMs = 10_000;
+/** How long a voter waits for that transfer. The range keeps two voters from campaigning at once. */
+const patienceMs = [1_000, 2_000] as const;
 
 const remedies: Readonly<Record<SlowPart, string>> = {
   disk: "Check the disk, its I/O limits, and what else uses it",
@@ -18,9 +21,9 @@ const remedies: Readonly<Record<SlowPart, string>> = {
 };
 
 interface SlowVerdictOptions {
-  readonly env: Pick<Env, "clock" | "metrics">;
+  readonly env: Pick<Env, "clock" | "metrics" | "random">;
   readonly nodeId: number;
-  readonly raft: Pick<RaftNode, "isLeader" | "transferLeadership">;
+  readonly raft: Pick<RaftNode, "leaderId" | "term" | "transferLeadership" | "depose">;
   readonly replicas: Pick<ReplicaSet, "setAside">;
   image(): MetadataImage;
 }
@@ -30,6 +33,7 @@ export class SlowVerdict {
   slowBroker: SlowBroker | null = null;
   readonly #options: SlowVerdictOptions;
   #transferredMs = Number.NEGATIVE_INFINITY;
+  #deposing: Timer | null = null;
 
   constructor(options: SlowVerdictOptions) {
     this.#options = options;
@@ -48,17 +52,28 @@ export class SlowVerdict {
     const ids = setAsideIds(image(), slowBroker);
     replicas.setAside(ids);
     const nowMs = env.clock.monotonicMs();
-    if (!ids.includes(nodeId) || !raft.isLeader() || nowMs - this.#transferredMs < transferEveryMs) return;
+    if (!ids.includes(raft.leaderId()) || nowMs - this.#transferredMs < transferEveryMs) return;
     this.#transferredMs = nowMs;
-    void raft.transferLeadership(transferEveryMs);
+    if (raft.leaderId() === nodeId) void raft.transferLeadership(transferEveryMs);
+    if (ids.includes(nodeId)) return;
+    const term = raft.term();
+    const [minMs, maxMs] = patienceMs;
+    this.#deposing = env.clock.after(minMs + env.random.float() * (maxMs - minMs), () => raft.depose(term));
   }
 
+  stop(): void {
+    this.#deposing?.cancel();
+  }
+
+  /** The other brokers have a note, because the slow one may be too slow to answer. */
   problems(): NodeProblem[] {
     const slow = this.slowBroker;
-    if (slow?.nodeId !== this.#options.nodeId) return [];
+    if (slow === null) return [];
     const text =
-      `it is set aside for being slow: ${evidenceOf(slow)}. ${remedies[slow.part]}. It keeps copying, and ` +
+      `set aside for being slow: ${evidenceOf(slow)}. ${remedies[slow.part]}. It keeps copying, and ` +
       "returns by itself once it has been healthy for a while";
-    return [{ kind: "slow-broker", text }];
+    return slow.nodeId === this.#options.nodeId
+      ? [{ kind: "slow-broker", text: `it is ${text}` }]
+      : [{ kind: "slow-peer", text: `broker ${slow.nodeId} is ${text}`, isNote: true }];
   }
 }

@@ -107,6 +107,19 @@ describe("a slow broker", () => {
     expect(isrOf(cluster)).toBe(`1,${5 - controller.id}`);
   });
 
+  it("loses the controller's role even if it is too slow to hand it over", async () => {
+    const cluster = await VirtualBrokers.start(3);
+    await create(cluster, "t", [1, 2, 3]);
+    const controllerOf = () => cluster.nodes.find(({ running }) => running!.raft.isLeader());
+    const slow = controllerOf()!;
+    slow.running!.raft.transferLeadership = async () => false;
+    slowDown(cluster, slow, "cpu", 950);
+    await cluster.world.runFor(15_000);
+    const next = controllerOf()!;
+    expect(next.id).not.toBe(slow.id);
+    expect(next.running!.problems.list()).toMatchObject([{ kind: "slow-peer", isNote: true }]);
+  });
+
   it("stays in sync where all other replicas share a rack", async () => {
     const cluster = await VirtualBrokers.start(4, (id) => ({ "broker.rack": id <= 2 ? "a" : "b" }));
     await create(cluster, "t", [1, 2, 3]);

@@ -130,7 +130,10 @@ class RandomGroup {
     else if (dice < 0.45) this.work(machine);
     else this.deliver();
     if (random.chance(swarm.compacts)) machine.compact(random.below(4));
-    if (random.chance(swarm.transfers)) machine.step({ kind: "transfer" });
+    if (random.chance(swarm.transfers)) {
+      const { role, term } = machine.core!.state;
+      machine.step(role === "leader" ? { kind: "transfer" } : { kind: "depose", term });
+    }
     if (random.chance(0.005)) {
       const id = 1 + random.below(this.voters);
       machine.step({ kind: "unreachable", id });

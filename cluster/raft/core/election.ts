@@ -222,6 +222,14 @@ export function onTimeoutNow(state: RaftState, message: RaftMessage): void {
   startElection(state, { transfer: true });
 }
 
+/** For a leader that is too slow to complete a transfer. The usual rules decide who gets the votes. */
+export function deposeLeader(state: RaftState, term: number): void {
+  if (!state.isVoter || state.role !== "follower" || state.term !== term || state.leaderId < 0) return;
+  if (state.lacksRoom || state.lacksHistory) return;
+  state.note("info", "taking over from a slow leader", { leaderId: state.leaderId });
+  startElection(state, { transfer: true });
+}
+
 export function becomeFollower(state: RaftState, term: number, leaderId: number): void {
   assert(term >= state.term, `term ${term} should not go back from ${state.term}`);
   leaveRole(state);

@@ -122,6 +122,8 @@ export type RaftEvent =
   | { kind: "refused"; id: number }
   /** Transfer leadership to the most caught-up voter (Raft dissertation 3.10). */
   | { kind: "transfer" }
+  /** Campaign against the leader of this term, as if it had asked for that. */
+  | { kind: "depose"; term: number }
   /** Add or remove a voter. The effect "voterChangeEnded" with the same number has the result. */
   | { kind: "changeVoters"; number: number; change: VoterChange };
 

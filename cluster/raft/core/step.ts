@@ -10,6 +10,7 @@ import { assert, unreachable } from "../../../base/assert.ts";
 import type { RaftMessage } from "../../../proto/peer/peer-api.ts";
 import {
   becomeFollower,
+  deposeLeader,
   onBallot,
   onLeaderRefused,
   onLeaderUnreachable,
@@ -143,6 +144,9 @@ export class RaftCore {
         break;
       case "transfer":
         startTransfer(state);
+        break;
+      case "depose":
+        deposeLeader(state, event.term);
         break;
       case "changeVoters":
         onChangeVoters(state, event);

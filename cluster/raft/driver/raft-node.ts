@@ -321,6 +321,11 @@ export class RaftNode {
     return over;
   }
 
+  /** Starts an election, if this voter still follows the leader of `term`. */
+  depose(term: number): void {
+    if (this.running !== null) this.post({ kind: "depose", term });
+  }
+
   /**
    * Resolves once the change is committed. Rejects with a BrokerError when it is refused, or leadership is
    * lost.

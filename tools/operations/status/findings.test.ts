@@ -83,6 +83,14 @@ function findings(changes: Partial<ClusterReport>): string[] {
   return findingsOf(report, (args) => `ottla ${args}`).map(({ kind, text }) => `${kind}: ${text}`);
 }
 
+/** Broker 3 is set aside, and these brokers report it. */
+function slow(reporters: readonly number[]): Partial<ClusterReport> {
+  const own = { kind: "slow-broker", text: "it is slow", isNote: false };
+  const peer = { kind: "slow-peer", text: "broker 3 is slow", isNote: true };
+  const of = (id: number) => [{ ...(id === 3 ? own : peer), detail: "", directory: "" }];
+  return { reportedProblems: new Map(reporters.map((id) => [id, of(id)])), ...topic({ isr: [1, 2] }) };
+}
+
 const unheard = { logEndOffset: -1, lastFetchMs: -1 };
 const down = { isFenced: true, noAnswer: "refused" };
 const untimed = { lastFetchMs: -1 };
@@ -93,6 +101,13 @@ type Case = [what: string, changes: Partial<ClusterReport>, ...expected: RegExp[
 
 const cases: Case[] = [
   ["a healthy cluster", {}],
+  [
+    "a slow broker",
+    slow(ids),
+    /^problem: broker 3: it is slow$/,
+    /Stop no other broker while broker 3 is set/,
+  ],
+  ["a broker that is too slow to answer", slow([1, 2]), /^problem: broker 3 is slow$/, /under-replicated/],
   ["one node with two brokers", oneNode({}, 1)],
   ["one voter for three nodes", quorum([member(1)]), /^note: there is no active controller while node 1 is/],
   [

@@ -78,6 +78,10 @@ const kindsFromMetadata = ["below-min-isr", "not-voting"];
 /** Its cause is usually a problem of another broker. */
 const effectKind = "commits-stalled";
 
+function slowReportIn<T extends { readonly kind: string }>(all: readonly T[]): T | undefined {
+  return all.find(({ kind }) => kind === "slow-broker") ?? all.find(({ kind }) => kind === "slow-peer");
+}
+
 function reportedFindings({ reportedProblems }: ClusterReport): Finding[] {
   return (
     [...reportedProblems]
@@ -86,7 +90,10 @@ function reportedFindings({ reportedProblems }: ClusterReport): Finding[] {
       .sort((a, b) => Number(a.kind === effectKind) - Number(b.kind === effectKind) || a.id - b.id)
       // All brokers miss the same voters, so one report is enough.
       .filter((one, _, all) => one.kind !== "no-quorum" || one === all.find(({ text }) => text === one.text))
-      .map(({ id, text, detail, isNote }) => {
+      // The same goes for a slow broker, unless it has answered itself.
+      .filter((one, _, all) => one.kind !== "slow-peer" || one === slowReportIn(all))
+      .map(({ id, kind, text, detail, isNote }) => {
+        if (kind === "slow-peer") return problem(text);
         const detailed = detail === "" ? text : text.replace(/\. |$/, (end) => ` (${detail})${end}`);
         return (isNote ? note : problem)(`broker ${id}: ${detailed}`);
       })

@@ -153,7 +153,7 @@ groups:
       - alert: OttlaNodeProblem
         expr: |-
           ottla_node_problems{ottla_cluster!="", kind!~"logs-set-aside|directory-outdated|voters-unlisted",
-            kind!~"compression-dormant|slow-broker",
+            kind!~"compression-dormant|slow-broker|slow-peer",
             kind!~"no-quorum|below-min-isr|commits-stalled|disk-full|directory-failed|directory-missing"} > 0
         for: 5m
         labels: { severity: warning }
