@@ -165,8 +165,8 @@ export const parts: readonly Part[] = [
   },
   {
     name: "load",
-    about: "a heavy load for a minute, which must not fence a broker or move a leadership",
-    files: ["test/process/heavy-load.test.ts"],
+    about: "heavy and uneven load, which must not fence a broker, set one aside or remove a group member",
+    files: ["test/process/heavy-load.test.ts", "test/process/overload/overload.test.ts"],
     needs: [],
     covers: ["cluster/", "services/", "base/real/"],
   },

@@ -4,6 +4,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { until } from "../support/until.ts";
 
@@ -86,6 +87,13 @@ export class MemberProcess {
         for (const partition of one.partitions) owned.delete(partition);
     }
     return [...owned].sort((one, other) => one - other);
+  }
+
+  /** Stops the process for this long. Its connections stay open, as when its event loop is blocked. */
+  async pause(ms: number): Promise<void> {
+    this.#child.kill("SIGSTOP");
+    await sleep(ms);
+    this.#child.kill("SIGCONT");
   }
 
   /** `kill -9`. Resolves when the process has ended. */
