@@ -84,6 +84,7 @@ it("shows the failover of a killed controller, and of a paused broker", options,
     .getByText(/a sync of its disk takes/)
     .first()
     .waitFor();
+  await tile(id).getByText("Set aside").waitFor();
   await tab.checkLayout("failover-slow");
   await tab.go("");
   await page

@@ -9,6 +9,7 @@ import { olderListener, olderPort } from "./older-broker.ts";
 import { machineIn, type Plan } from "./plan.ts";
 import { secureListener, securePort } from "./secure-listener.ts";
 import { dataPath, kafkaPort, SimNode, type SimNodeOptions, secondPath } from "./sim-node.ts";
+import { aimOf } from "./subjects.ts";
 
 export interface SimClusterOptions {
   plan: Plan;
@@ -99,7 +100,8 @@ function configOf(
     "controller.quorum.voters": voters.join(","),
     "ottla.peer.listener": addressOf(id),
     "log.dirs": plan.directories === 2 ? `${dataPath},${secondPath}` : dataPath,
-    "broker.rack": `rack-${machine % 2}`,
+    // With two racks, a slow node that is alone in its rack would stay in sync.
+    "broker.rack": `rack-${machine % (aimOf(plan.seed) === "slow" ? 3 : 2)}`,
     "replica.selector.class": rackAwareSelector,
     ...plan.settings,
   };

@@ -20,7 +20,7 @@ import {
   type QuorumReport,
   type TopicState,
 } from "./cluster-report.ts";
-import { findingsOf } from "./findings.ts";
+import { findingsOf, isSetAside } from "./findings.ts";
 import { isLost } from "./partition-health.ts";
 import type { ProbedBroker, ProbedCluster, ProbedTopic } from "./probed-cluster.ts";
 
@@ -37,6 +37,7 @@ export interface Health {
   readonly findings: readonly Finding[];
   readonly topics: readonly TopicState[];
   readonly logDirs: ReadonlyMap<number, readonly LogDirState[]>;
+  readonly setAsideIds: readonly number[];
   /** Why a broker did not describe its disks and problems; null if all did. */
   readonly disksFailure: Error | null;
 }
@@ -126,6 +127,7 @@ export class HealthWatch {
       findings: findings.filter((one) => one.kind !== "note" || one.about === "broker"),
       topics: report.topics,
       logDirs: new Map(described.map(({ id, logDirs }) => [id, logDirs])),
+      setAsideIds: report.brokers.map(({ id }) => id).filter((id) => isSetAside(report, id)),
       disksFailure: [...this.#disks.values()].find(({ failure }) => failure !== null)?.failure ?? null,
     };
   }

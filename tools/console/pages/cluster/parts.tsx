@@ -21,6 +21,7 @@ export function useOverview(): Polled<Reading<Overview>> {
 
 const states = {
   up: ["good", "Up"],
+  aside: ["warning", "Set aside"],
   fenced: ["warning", "Fenced"],
   silent: ["bad", "No answer"],
   down: ["bad", "Down"],
@@ -29,7 +30,7 @@ const states = {
 export const roles = { leader: "Active controller", voter: "Voter", observer: "Observer" } as const;
 
 export function StateBadges({ broker }: { broker: BrokerRow }): ReactNode {
-  const [tone, label] = states[broker.state];
+  const [tone, label] = states[broker.state === "up" && broker.isSetAside ? "aside" : broker.state];
   return (
     <>
       <Badge tone={tone}>{label}</Badge> {broker.isController && <Badge tone="info">Controller</Badge>}

@@ -9,6 +9,7 @@ import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { useSession } from "../api/session.ts";
 import { PartitionMap } from "../cluster/partition-map.tsx";
+import { useOverview } from "../cluster/parts.tsx";
 import { ActionButton } from "../ui/action.tsx";
 import { counted, duration, moment } from "../ui/amounts.ts";
 import { Button, Select } from "../ui/controls.tsx";
@@ -103,6 +104,7 @@ function useZoomAfterKill(incidents: readonly Incident[]): void {
 
 const states = {
   up: ["good", "Up"],
+  aside: ["warning", "Set aside"],
   starting: ["warning", "Starting"],
   fenced: ["warning", "Fenced"],
   paused: ["warning", "Paused"],
@@ -111,7 +113,8 @@ const states = {
 } as const;
 
 function BrokerTile({ id, state, isController, leads }: BrokerNow): ReactNode {
-  const [tone, label] = states[state];
+  const isSetAside = useOverview().data?.data.brokers.some((one) => one.id === id && one.isSetAside);
+  const [tone, label] = states[state === "up" && isSetAside ? "aside" : state];
   return (
     <li className="card" aria-label={`Broker ${id}`}>
       <div className="row">

@@ -81,6 +81,7 @@ export class OverviewWatch {
         ...broker,
         ...(replicas?.get(broker.id) ?? { leaders: none, replicas: none, outOfSync: none }),
         isController: broker.id === quorum?.leaderId,
+        isSetAside: health.setAsideIds.includes(broker.id),
         load: load?.data ?? null,
         loadAgeMs: load === undefined || (current(load) && !isLost(broker)) ? null : load.ageMs,
         logDirs: health.logDirs.get(broker.id) ?? null,

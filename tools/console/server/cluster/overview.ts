@@ -19,6 +19,7 @@ export interface BrokerFacts {
 
 export interface BrokerRow extends BrokerFacts {
   readonly isController: boolean;
+  readonly isSetAside: boolean;
   /** Of the topics that the login may describe. Null without current metadata. */
   readonly leaders: number | null;
   readonly replicas: number | null;
