@@ -430,7 +430,10 @@ export class Controller {
     const { settings, onEvent } = this.#options;
     const expired = this.#expired(image);
     if (expired.length === 0) return { records: [], reply: true };
-    for (const { id } of expired) onEvent({ kind: "session-expired", detail: { broker: id } });
+    for (const broker of expired) {
+      this.#troubles.sessionExpired(broker);
+      onEvent({ kind: "session-expired", detail: { broker: broker.id } });
+    }
     // A broker that returns during these steps must also apply its fencing before it is unfenced.
     const appended = (): void => {
       for (const broker of expired) this.#sessions.fellBehind(broker, this.#runtime.speculative!.end);

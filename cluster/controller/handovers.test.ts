@@ -94,6 +94,8 @@ describe("the troubles of brokers", () => {
         metadataEnd,
         wantShutdown: false,
         offlineDirectoryIds: [],
+        speed: null,
+        slowBroker: null,
         ...trouble,
       });
     };

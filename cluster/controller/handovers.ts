@@ -54,6 +54,8 @@ export class BrokerTroubles {
   readonly #reports = new Map<number, Report>();
   /** By broker id: ticks until it is trusted again. */
   readonly #probation = new Map<number, number>();
+  /** By broker id: the epoch in which its session expired, until its next heartbeat. */
+  readonly #expiredEpochs = new Map<number, number>();
   #slowIds: readonly number[] = [];
   #checked: MetadataImage | null = null;
 
@@ -64,6 +66,7 @@ export class BrokerTroubles {
   reset(): void {
     this.#reports.clear();
     this.#probation.clear();
+    this.#expiredEpochs.clear();
     this.#slowIds = [];
   }
 
@@ -77,8 +80,15 @@ export class BrokerTroubles {
     this.#slowIds = ids;
   }
 
+  sessionExpired({ id, epoch }: BrokerImage): void {
+    this.#expiredEpochs.set(id, epoch);
+  }
+
   heartbeat(beat: SessionBeat): void {
     const { nodeId, brokerEpoch, metadataEnd } = beat;
+    // A broker that returns without a restart was frozen or cut off, which tends to happen again.
+    if (this.#expiredEpochs.get(nodeId) === brokerEpoch) this.#probation.set(nodeId, this.#ticks.probation);
+    this.#expiredEpochs.delete(nodeId);
     const { stalledDirectoryIds, strainedDirectoryIds, unreachableBrokerIds } = beat;
     const trouble = { stalledDirectoryIds, strainedDirectoryIds, unreachableBrokerIds };
     const known = this.#reports.get(nodeId);

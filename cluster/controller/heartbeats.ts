@@ -10,6 +10,7 @@ import { allPartitions, type BrokerImage, isActive, type MetadataImage } from ".
 import type { NewRecord } from "../metadata/records.ts";
 import { activeBrokerRecords, inactiveBrokerRecords, withBrokers } from "./elections.ts";
 import type { ControllerSettings } from "./settings.ts";
+import { setAsideIds } from "./slow-brokers.ts";
 
 /** The registered broker that sent this heartbeat, or an error code. */
 export function senderOf(image: MetadataImage, beat: SessionBeat): BrokerImage | number {
@@ -81,7 +82,8 @@ export function heartbeatResponse(
   const broker = senderOf(image, beat);
   if (typeof broker === "number")
     return { errorCode: broker, fenced: true, shouldShutdown: false, slowBroker };
-  const shouldShutdown = beat.wantShutdown && canShutDown(image, broker, sessions);
+  const shouldShutdown =
+    beat.wantShutdown && canShutDown(image, broker, sessions) && !awaitsStandIn(image, broker, slowBroker);
   return { errorCode: ErrorCode.NONE, fenced: broker.fenced, shouldShutdown, slowBroker };
 }
 
@@ -97,6 +99,21 @@ function canShutDown(image: MetadataImage, broker: BrokerImage, sessions: Broker
   for (const other of image.brokers.values())
     if (other.id !== broker.id && isActive(other) && sessions.metadataEnd(other) < end) return false;
   return true;
+}
+
+/**
+ * True while a broker that is set aside has yet to take the stopping one's place in an ISR. Afterwards that
+ * change might need the slow node's vote, and take many times as long.
+ */
+function awaitsStandIn(image: MetadataImage, stopping: BrokerImage, slow: SlowBroker | null): boolean {
+  const slowIds = setAsideIds(image, slow);
+  if (slowIds.length === 0 || slowIds.includes(stopping.id)) return false;
+  const canJoin = (id: number): boolean => slowIds.includes(id) && isActive(image.brokers.get(id)!);
+  for (const { leader, replicas, isr, elr } of allPartitions(image)) {
+    const isShort = leader >= 0 && replicas.includes(stopping.id) && (isr.length < 2 || elr.length > 0);
+    if (isShort && replicas.some((id) => canJoin(id) && !isr.includes(id))) return true;
+  }
+  return false;
 }
 
 interface Session {

@@ -254,6 +254,7 @@ export class LeaderState {
     for (const follower of this.#followers.values()) {
       const { nodeId, logStartOffset, readOffset } = follower;
       if (!this.isr.includes(nodeId) || !this.#isCurrent(follower)) continue;
+      if (this.#brokerStatus(nodeId).isSetAside) continue;
       found.push({ nodeId, logStartOffset, logEndOffset: readOffset });
     }
     return found;
@@ -313,8 +314,10 @@ export class LeaderState {
    */
   #canSpare(id: number, members: readonly number[]): boolean {
     if (id === this.nodeId || !this.#isSetAside(id)) return false;
-    const { removing = [] } = this.#committed;
-    const others = members.filter((one) => !this.#brokerStatus(one).isSetAside && !removing.includes(one));
+    const { adding, removing = [] } = this.#committed;
+    // A reassignment can still be cancelled, which drops the replicas that it adds.
+    const mayLeave = (one: number): boolean => removing.includes(one) || adding.includes(one);
+    const others = members.filter((one) => !this.#brokerStatus(one).isSetAside && !mayLeave(one));
     const racks = new Set(others.map((one) => this.#brokerStatus(one).rack));
     if (racks.size === 1 && !racks.has(this.#brokerStatus(id).rack)) return false;
     return others.length >= Math.max(copiesMin, this.#settings.minInsyncReplicas);

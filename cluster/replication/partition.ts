@@ -335,6 +335,8 @@ export class Partition implements RoleHost {
   #readable(options: reads.PartitionReadOptions): LeaderRole | FollowerRole {
     const { currentLeaderEpoch, mayReadFollower = false } = options;
     if (!mayReadFollower || this.#follower === null) return this.#leaderIn(currentLeaderEpoch);
+    // The error sends consumers back to the leader. They would stay with a slow follower for minutes.
+    if (this.context.brokerStatus(this.context.nodeId).isSetAside) return this.#leaderIn(currentLeaderEpoch);
     this.#checkEpoch(currentLeaderEpoch);
     return this.#follower;
   }

@@ -2,8 +2,10 @@
 // time, with the default settings.
 import { describe, expect, it } from "vitest";
 import { sleep } from "../../base/with-timeout.ts";
+import { ConsumerClient } from "../../client/consumer/consumer.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import { findTopic, isReassigning, type PartitionImage } from "../../cluster/metadata/image.ts";
+import { rackAwareSelector } from "../../services/config/broker-settings.ts";
 import { slowDown } from "../sim/slowdowns.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
@@ -107,6 +109,43 @@ describe("a slow broker", () => {
     expect(isrOf(cluster)).toBe(`1,${5 - controller.id}`);
   });
 
+  it("rejoins before another broker has stopped, while that one can still vote", async () => {
+    const cluster = await VirtualBrokers.start(3);
+    await create(cluster, "t", [1, 2, 3], 2);
+    slowDown(cluster, cluster.node(1), "disk", 1_000);
+    await cluster.until("it is out", () => isrOf(cluster) === "2,3");
+    await cluster.world.runFor(5_000);
+    const controller = cluster.nodes.find(({ running }) => running!.raft.isLeader())!;
+    const longestMs = await longestWriteMs(cluster, async () => {
+      controller.stop();
+      await cluster.until("it has stopped", () => !controller.isUp);
+      expect(isrOf(cluster)).toBe(`1,${5 - controller.id}`);
+    });
+    expect(longestMs).toBeLessThan(8_000);
+  });
+
+  it("sends the consumers in its rack back to the leader", async () => {
+    const cluster = await VirtualBrokers.start(3, (id) => ({
+      "broker.rack": `rack-${id}`,
+      "replica.selector.class": rackAwareSelector,
+    }));
+    await create(cluster, "t", [2, 3, 1]);
+    let source = -1;
+    const consumer = new ConsumerClient(cluster.env, {
+      bootstrap: cluster.bootstrap,
+      rack: "rack-1",
+      onActivity: (activity) => {
+        if (activity.kind === "fetchStarted") source = activity.broker;
+      },
+    });
+    await cluster.run(consumer.assign([{ topic: "t" }]));
+    void consumer.records().next();
+    await cluster.until("it reads from the follower", () => source === 1);
+    slowDown(cluster, cluster.node(1), "cpu", 950);
+    await cluster.world.runFor(15_000);
+    expect(source).toBe(2);
+  });
+
   it("loses the controller's role even if it is too slow to hand it over", async () => {
     const cluster = await VirtualBrokers.start(3);
     await create(cluster, "t", [1, 2, 3]);
@@ -180,6 +219,18 @@ describe("routine work", () => {
     slowDown(cluster, cluster.node(4), "network", 600);
     await longestWriteMs(cluster, () => reassign(cluster, [1, 2, 4]));
     expect(isrOf(cluster)).toBe("1,2,4");
+  });
+
+  it("returns no leadership to a broker that keeps freezing", async () => {
+    const cluster = await VirtualBrokers.start(3);
+    const frozen = cluster.nodes.find(({ running }) => !running!.raft.isLeader())!;
+    await create(cluster, "t", [frozen.id, ...[1, 2, 3].filter((id) => id !== frozen.id)]);
+    for (let round = 0; round < 3; round++) {
+      frozen.machine.pause(5_000);
+      await cluster.world.runFor(28_000);
+      expect(partitionOf(cluster).leader).not.toBe(frozen.id);
+    }
+    await cluster.until("it leads again", () => partitionOf(cluster).leader === frozen.id);
   });
 
   it("balances the leaders within 30 seconds of a full restart", async () => {

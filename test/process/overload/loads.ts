@@ -1,4 +1,4 @@
-// test: the kinds of load that overwhelm one broker. Each uses a topic whose only partition that broker leads.
+// test: the kinds of load that overwhelm one broker. Each uses a topic with one partition, led by it.
 import { randomBytes } from "node:crypto";
 import { Consumer, Producer, type ProducerOptions } from "../../../client/index.ts";
 
