@@ -119,6 +119,8 @@ export interface CancelSignal {
 export interface ClientConnection extends CancelSignal {
   /** True after an orderly close from the client's side; false after a reset, or a close by the broker. */
   readonly isClosedByClient: boolean;
+  /** True if more than half of the connections that the broker, or this address, may have are open. */
+  isCrowded(): boolean;
 }
 
 /** Whether this broker accepts records, from clients and from the leaders that it follows. */

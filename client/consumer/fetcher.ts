@@ -65,6 +65,8 @@ export class RecordFetcher {
   readonly #inFlight = new Map<number, FetchInFlight | null>();
   /** The interim fetches in flight, by broker id. */
   readonly #interim = new Map<number, FetchInFlight>();
+  /** Under a quota, an interim fetch could get the connection for commits throttled. */
+  #wasThrottled = false;
   /** The ids of the brokers whose connection was lost or refused, and has not been opened since. */
   readonly #unreachable = new Set<number>();
   /** The leader epoch in which a session last served each reader. */
@@ -244,6 +246,7 @@ export class RecordFetcher {
     const { partitionBytes, fetchBytes, maxWaitMs } = this.#settings;
     const maxBytes = Math.min(partitionBytes, fetchBytes, roomBytes - share.bufferedBytes);
     if (maxBytes <= 0 || this.#interim.has(broker.id) || nowMs >= waiting.overdueAtMs) return;
+    if (this.#wasThrottled) return;
     const moved = share.readers.filter(
       (reader) => reader.validatedEpoch > (this.#servedEpochs.get(reader) ?? reader.validatedEpoch),
     );
@@ -326,6 +329,7 @@ export class RecordFetcher {
     const { id } = fetch.broker;
     const isInterim = this.#forget(fetch);
     if (this.#isClosed) return;
+    this.#wasThrottled ||= response.throttleTimeMs > 0;
     const durationMs = this.#env.clock.monotonicMs() - sentMs;
     emitEvent(this.#settings.onActivity, { kind: "fetchAnswered", broker: id, durationMs });
     if (response.errorCode !== ErrorCode.NONE) {

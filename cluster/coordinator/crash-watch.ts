@@ -56,7 +56,9 @@ export class CrashWatch {
     const { pacedClock } = this.#context;
     pacedClock.run();
     const group = this.#groups.get(groupId) ?? this.#add(groupId);
-    group.connections.heard(request, connection, pacedClock.nowMs);
+    // A presence connection must not take the place of one that a client needs for its work.
+    const lacksRoom = (request.graceMs ?? 0) > 0 && connection.isCrowded();
+    group.connections.heard(lacksRoom ? { ...request, graceMs: 0 } : request, connection, pacedClock.nowMs);
     if (!group.watches.get(memberId)?.has(connection)) this.#watch(group, memberId, connection);
     return true;
   }

@@ -4,7 +4,12 @@ import type { ClientConnection } from "../../proto/broker-api.ts";
 export class Cancellation implements ClientConnection {
   cancelled = false;
   isClosedByClient = false;
+  readonly isCrowded: () => boolean;
   readonly #listeners = new Set<() => void>();
+
+  constructor(isCrowded: () => boolean = () => false) {
+    this.isCrowded = isCrowded;
+  }
 
   onCancel(run: () => void): () => void {
     if (this.cancelled) run();

@@ -63,6 +63,7 @@ export interface ConnectionContext {
   /** The connection has a Produce that waits for the record intake: call its `resume` once that opens. */
   waitForIntake(connection: KafkaConnection): void;
   onClose(connection: KafkaConnection): void;
+  isCrowded(host: string): boolean;
 }
 
 /** Once started, these requests are in a log or refused, so the next one of the same API need not wait. */
@@ -109,7 +110,7 @@ export class KafkaConnection {
   readonly #clientHost: string;
   readonly #session: Session;
   readonly #splitter: FrameSplitter;
-  readonly #signal = new Cancellation();
+  readonly #signal = new Cancellation(() => this.#context.isCrowded(this.socket.remote.host));
   readonly #memory: ConnectionMemory;
   readonly #encoder: ResponseEncoder;
   readonly #throttle: Throttle;

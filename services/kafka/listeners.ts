@@ -101,6 +101,9 @@ export class KafkaListeners {
       memory,
       waitForIntake: (connection) => void this.#waitingForIntake.add(connection),
       onClose: (connection) => this.#closed(connection),
+      isCrowded: (host) =>
+        2 * this.#connections.size > options.connectionsMax ||
+        2 * (this.#countByAddress.get(host) ?? 0) > options.connectionsPerAddressMax,
     };
     this.#sweeper = new Sweeper(this.#clock, sweepEveryMs, () => {
       for (const connection of this.#connections) connection.sweep();

@@ -13,7 +13,7 @@ import { testSeed } from "../parts/seed.ts";
 import { kafkaPort } from "../sim/sim-node.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
-type Options = Partial<GroupSettings>;
+type Options = Partial<GroupSettings> & { readonly offsetReset?: "earliest" };
 const partitions = 6;
 const sessionTimeoutMs = 20_000;
 
@@ -127,6 +127,14 @@ describe.each(["classic", "consumer"] as const)("%s protocol", (groupProtocol) =
     a.crash();
     await world.runFor(1_500);
     expect(b.owned).toBe(partitions);
+  });
+
+  it("opens no presence connection near the limit of connections", async () => {
+    const { cluster, a } = await startGroup([{ ...plain, offsetReset: "earliest" }], 1, {
+      "max.connections.per.ip": 3,
+    });
+    await cluster.write("t", 10);
+    expect(await cluster.run(a.consumer.records().next())).toMatchObject({ value: { offset: 0 } });
   });
 
   it("follows the group's setting", async () => {
