@@ -124,6 +124,28 @@ describe("a slow broker", () => {
     expect(longestMs).toBeLessThan(8_000);
   });
 
+  it.each([
+    ["the controller crashes", true, "crash"],
+    ["the controller vanishes", true, "vanish"],
+    ["the other broker crashes", false, "crash"],
+    ["the other broker vanishes", false, "vanish"],
+  ])("helps out although it rarely runs, when %s", async (_, hitsController, fault) => {
+    const cluster = await VirtualBrokers.start(3);
+    await create(cluster, "t", [1, 2, 3], 2);
+    slowDown(cluster, cluster.node(1), "cpu", 950);
+    await cluster.world.runFor(20_000);
+    const other = [2, 3]
+      .map((id) => cluster.node(id))
+      .find((one) => one.running!.raft.isLeader() === hitsController)!;
+    const longestMs = await longestWriteMs(cluster, async () => {
+      if (fault === "crash") other.crash({ kind: "process" });
+      else other.machine.pause(60_000);
+      await cluster.world.runFor(12_000);
+      expect(isrOf(cluster)).toBe(`1,${5 - other.id}`);
+    });
+    expect(longestMs).toBeLessThan(15_000);
+  });
+
   it("sends the consumers in its rack back to the leader", async () => {
     const cluster = await VirtualBrokers.start(3, (id) => ({
       "broker.rack": `rack-${id}`,

@@ -21,6 +21,7 @@ import type { RaftState } from "./state.ts";
 
 export function tickElection(state: RaftState): void {
   state.electionElapsed += 1;
+  state.leaderSilentTicks += 1;
   // A single voter needs no responses.
   const isAlone = state.isVoter && state.voterSet.majority === 1 && !state.lacksHistory;
   if (isAlone && state.log.end === 0 && state.foundingTicks-- > 0) return;
@@ -32,6 +33,13 @@ export function tickElection(state: RaftState): void {
     return;
   }
   if (state.leaderId >= 0) becomeFollower(state, state.term, -1);
+}
+
+/** One stall is no sign of silence, because the leader's messages may be waiting to be read. */
+export function skipTicks(state: RaftState, ticks: number): void {
+  if (state.leaderId < 0) return;
+  state.leaderSilentTicks += Math.min(ticks, Math.ceil(state.ticks.election / 3));
+  tickHello(state);
 }
 
 /**
@@ -84,7 +92,7 @@ export function onVoterConnected(state: RaftState, message: RaftMessage): void {
  * the others as soon as heartbeats are missing. A leader that is just slow would resend entries.
  */
 export function tickHello(state: RaftState): void {
-  const isOverdue = !state.isVoter && state.electionElapsed > state.ticks.heartbeat;
+  const isOverdue = !state.isVoter && state.leaderSilentTicks > state.ticks.heartbeat;
   if (state.leaderId >= 0 && !isOverdue) return;
   state.heartbeatElapsed += 1;
   if (state.heartbeatElapsed < state.ticks.heartbeat) return;

@@ -52,8 +52,8 @@ export function tickHeartbeats(state: RaftState, ticks: number): void {
 function hasQuorum(state: RaftState): boolean {
   let heard = state.isVoter ? 1 : 0;
   for (const progress of state.progress.values()) {
-    if (progress.isActive && state.counts(progress)) heard += 1;
-    progress.isActive = false;
+    if (progress.activeChecks > 0 && state.counts(progress)) heard += 1;
+    progress.activeChecks = Math.max(0, progress.activeChecks - 1);
   }
   return heard >= state.voterSet.majority;
 }
@@ -260,7 +260,7 @@ export function onUnreachable(state: RaftState, id: number): void {
 export function onAppendReply(state: RaftState, message: RaftMessage): void {
   const progress = state.role === "leader" ? noteMessage(state, message) : null;
   if (progress === null) return;
-  progress.isActive = true;
+  progress.activeChecks = Math.max(1, message.slowdown);
   progress.seekers = message.seekers;
   if (message.granted) onAccepted(state, progress, message);
   else onRefused(state, progress, message);
@@ -349,7 +349,7 @@ function tickSnapshot(state: RaftState, progress: FollowerProgress): void {
  */
 export function onSnapshotReply(state: RaftState, progress: FollowerProgress, message: RaftMessage): boolean {
   const { sending } = progress;
-  progress.isActive = true;
+  progress.activeChecks = Math.max(1, message.slowdown);
   if (message.granted && message.durableEnd <= state.log.end) {
     progress.acknowledged(message.durableEnd, state.round);
   }

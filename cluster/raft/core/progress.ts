@@ -44,8 +44,8 @@ export class FollowerProgress {
   refusalsFromRound = 0;
   /** True while waiting for the reply to a probe with entries. */
   isPaused = false;
-  /** True if a message has arrived since the last quorum check. */
-  isActive = false;
+  /** For how many more quorum checks its last reply counts: one, or more if the node keeps stalling. */
+  activeChecks = 0;
   ticksSilent = 0;
   /** The largest metadata.version that the node supports; null until a message came from it. */
   versionMax: number | null = null;

@@ -87,6 +87,8 @@ export class RaftState {
 
   /** Follower: ticks since it heard a leader or voted. Leader: since it checked the quorum. */
   electionElapsed = 0;
+  /** Ticks since the leader's last message, including those that a stalling node does not count. */
+  leaderSilentTicks = 0;
   electionTimeout = 0;
   /** The number of campaigns since this node last heard from a leader. */
   campaigns = 0;
@@ -279,11 +281,14 @@ export class RaftState {
     this.electionElapsed = Math.max(this.electionElapsed, this.electionTimeout - ticks);
   }
 
-  /** True if this node has heard from a leader within the minimum election timeout. */
+  /**
+   * True if this node has heard from a leader within the minimum election timeout. That one is not stretched:
+   * a slow node would keep the healthy ones from electing a leader.
+   */
   get hearsLeader(): boolean {
     if (this.role === "leader") return true;
     if (this.isLeaderUnreachable) return false;
-    return this.leaderId >= 0 && this.electionElapsed < this.ticks.election;
+    return this.leaderId >= 0 && Math.max(this.electionElapsed, this.leaderSilentTicks) < this.ticks.election;
   }
 
   // ---- Effects ----

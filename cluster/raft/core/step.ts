@@ -19,6 +19,7 @@ import {
   onTimeoutNow,
   onVoteRequest,
   onVoterConnected,
+  skipTicks,
   startTransfer,
   tickElection,
   tickHello,
@@ -94,6 +95,7 @@ export class RaftCore {
     switch (event.kind) {
       case "ticksSkipped":
         if (state.role === "leader") tickHeartbeats(state, event.ticks);
+        else skipTicks(state, event.ticks);
         break;
       case "tick":
         this.tick();
@@ -284,6 +286,7 @@ export class RaftCore {
       becomeFollower(state, state.term, message.fromId);
     }
     state.electionElapsed = 0;
+    state.leaderSilentTicks = 0;
     state.heartbeatElapsed = 0;
     state.isLeaderUnreachable = false;
   }

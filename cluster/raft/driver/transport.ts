@@ -22,6 +22,8 @@ interface Inbound {
   /** Its first message asked for an echo, so the node sends echoes too. */
   echoes: boolean;
   lastMessageMs: number;
+  /** As the peer last reported it. */
+  slowdown: number;
 }
 
 interface TransportOptions {
@@ -112,10 +114,11 @@ export class RaftTransport {
     return this.isWorking(id) ? (this.directoryIds.get(id) ?? null) : null;
   }
 
-  /** True if a message has arrived within `ms` on a stream that this voter has opened. */
+  /** True if a stream that this voter has opened had a message within `ms` times its slowdown. */
   hasConnected(id: number, ms: number): boolean {
     const inbound = this.inbound.get(id);
-    return inbound !== undefined && this.options.clock.monotonicMs() - inbound.lastMessageMs <= ms;
+    if (inbound === undefined) return false;
+    return this.options.clock.monotonicMs() - inbound.lastMessageMs <= ms * inbound.slowdown;
   }
 
   /**
@@ -138,7 +141,7 @@ export class RaftTransport {
 
   send(plain: RaftMessage): void {
     const slowdown = Math.round(this.options.slowdown());
-    const message = plain.kind === "append" && slowdown > 1 ? { ...plain, slowdown } : plain;
+    const message = slowdown > 1 ? { ...plain, slowdown } : plain;
     const link = this.links.get(message.toId);
     const inbound = this.inbound.get(message.toId);
     if (link?.isOpen && (link.isWorking || !inbound?.echoes)) link.send(message);
@@ -147,7 +150,7 @@ export class RaftTransport {
 
   /** A peer has opened a stream. */
   accept(stream: RaftStream): void {
-    const inbound: Inbound = { stream, id: null, echoes: false, lastMessageMs: 0 };
+    const inbound: Inbound = { stream, id: null, echoes: false, lastMessageMs: 0, slowdown: 1 };
     this.inboundCount += 1;
     stream.start({
       onMessage: (message) => this.receivedOn(inbound, message),
@@ -179,6 +182,7 @@ export class RaftTransport {
       return;
     }
     inbound.lastMessageMs = this.options.clock.monotonicMs();
+    if (!message.echo) inbound.slowdown = Math.max(1, message.slowdown);
     if (message.echo) inbound.stream.send({ ...this.options.hello(message.fromId), echo: true });
     if (inbound.id === message.fromId) return;
     inbound.echoes = message.echo;

@@ -960,7 +960,7 @@ export interface RaftMessage {
   echo: boolean;
   /** appendReply: the number of observers that keep asking the sender for the leader, so cannot reach it. */
   seekers: number;
-  /** append: by which factor the leader stretches its own timeouts, because it keeps stalling. Its followers do the same. 0 if it does not, and from older releases. */
+  /** By which factor the sender stretches its own timeouts, because it keeps stalling. A leader's followers do the same, and a leader waits that much longer for a follower. 0 if it does not, and from older releases. */
   slowdown: number;
   /** The timestamp of the first entry of the sender's log, which tells two clusters with one id apart. 0 if that entry is uncommitted or deleted, and from older releases. */
   foundedMs: number;
