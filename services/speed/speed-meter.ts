@@ -35,6 +35,8 @@ export class SpeedMeter {
   readonly #pings: Probes<number>;
   #window = new SpeedWindow();
   #timer: Timer;
+  /** When the current sample should end. */
+  #dueMs = 0;
 
   constructor(options: SpeedMeterOptions) {
     const { clock, metrics } = options.env;
@@ -61,7 +63,10 @@ export class SpeedMeter {
     this.#pings.start(peers);
     this.#syncs.start(peers.length === 0 ? [] : directories());
     if (peers.length > 0) {
-      this.#countTicks(env.clock.monotonicMs(), 1);
+      const nowMs = env.clock.monotonicMs();
+      // A thread that rarely wakes ends a sample late. A shorter next one makes up for that.
+      this.#dueMs = Math.max(this.#dueMs + sampleMs, nowMs + sampleMs / 2);
+      this.#countTicks(nowMs, 1);
       return;
     }
     this.#window = new SpeedWindow();
@@ -72,10 +77,9 @@ export class SpeedMeter {
   #countTicks(beganMs: number, ticks: number): void {
     const { clock } = this.#options.env;
     this.#timer = clock.after(tickMs, () => {
-      const elapsedMs = clock.monotonicMs() - beganMs;
-      // Half a tick of slack, or a thread that wakes once a second would often need two wakes for a sample.
-      if (elapsedMs < sampleMs - tickMs / 2) this.#countTicks(beganMs, ticks + 1);
-      else this.#endSample(Math.max(0, elapsedMs / ticks - tickMs));
+      const nowMs = clock.monotonicMs();
+      if (nowMs < this.#dueMs) this.#countTicks(beganMs, ticks + 1);
+      else this.#endSample(Math.max(0, (nowMs - beganMs) / ticks - tickMs));
     });
   }
 
