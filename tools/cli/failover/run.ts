@@ -5,11 +5,12 @@
 import { randomBytes } from "node:crypto";
 import { getFromNode, type HttpAccess, openAccess } from "../../../base/real/http-client.ts";
 import { pause } from "../../../base/real/pause.ts";
-import { Admin, BrokerError } from "../../../client/index.ts";
+import { Admin } from "../../../client/index.ts";
 import {
   createTopic,
   gapOf,
   inSync,
+  isDenied,
   placeTopic,
   steadyController,
   writes,
@@ -158,8 +159,7 @@ async function startApplication(
   try {
     return await Application.start({ connection, admin, topic, signal });
   } catch (error) {
-    const isDenied = error instanceof BrokerError && error.errorName.endsWith("AUTHORIZATION_FAILED");
-    if (!isDenied || options.choice === "consumer" || isSlowKind(options.strike)) throw error;
+    if (!isDenied(error) || options.choice === "consumer" || isSlowKind(options.strike)) throw error;
     options.progress(`the delay from send to consumer is not measured: ${error.message}`);
     return null;
   }

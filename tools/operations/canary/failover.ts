@@ -1,7 +1,7 @@
 // adapter: the steps of a measured failover, which `ottla failover` and `ottla bench` share: waiting for
 // a steady cluster, placing a topic, and timing the gap in writes.
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Admin } from "../../../client/index.ts";
+import { type Admin, BrokerError } from "../../../client/index.ts";
 import { createTopicIfMissing } from "../../../client/shells.ts";
 import type { OneWriter } from "./one-writer.ts";
 import type { PartitionState, PartitionWatch } from "./partition-watch.ts";
@@ -129,7 +129,7 @@ export function inSync(admin: Admin, topic: string, shape: TopicShape, signal?: 
 }
 
 /**
- * Polls `check` until it returns true; a check that throws counts as false. Rejects on timeout, or with the
+ * Polls `check` until it returns true; an error counts as false. Rejects on timeout or denial, or with the
  * reason of `signal` when it aborts.
  */
 export async function pollUntil(
@@ -146,10 +146,15 @@ export async function pollUntil(
       if (await check()) return;
       last = "still false";
     } catch (error) {
+      if (isDenied(error)) throw error;
       last = error instanceof Error ? error.message : String(error);
     }
     if (performance.now() > deadline)
       throw new Error(`timed out after ${withinMs} ms waiting until ${what} (${last})`);
     await sleep(20);
   }
+}
+
+export function isDenied(error: unknown): error is BrokerError {
+  return error instanceof BrokerError && error.errorName.endsWith("AUTHORIZATION_FAILED");
 }
