@@ -218,6 +218,24 @@ describe.each(["classic", "consumer"] as const)("%s protocol", (groupProtocol) =
   });
 });
 
+it("gives presence connections back when later consumers need the room", async () => {
+  const cluster = await VirtualBrokers.start(1, { "max.connections.per.ip": 24 });
+  const { world, bootstrap } = cluster;
+  await cluster.run(cluster.admin.createTopics([{ name: "t", partitions: 1 }]));
+  await cluster.write("t", 10);
+  const env = world.addNode("app").start();
+  let reading = 0;
+  for (let number = 0; number < 8; number++) {
+    const consumer = new ConsumerClient(env, { bootstrap, groupId: `g${number}`, offsetReset: "earliest" });
+    void consumer
+      .subscribe(["t"])
+      .then(() => consumer.records().next())
+      .then(() => reading++);
+    await world.runFor(2_000);
+  }
+  await cluster.until("all consumers read", () => reading === 8);
+});
+
 describe("other clients", () => {
   it.each([
     { graceMs: 7_000, instanceId: null, expected: ["disconnected"] },

@@ -93,7 +93,9 @@ export class MemberProcess {
   async pause(ms: number): Promise<void> {
     this.#child.kill("SIGSTOP");
     await sleep(ms);
-    this.#child.kill("SIGCONT");
+    const { exitCode, signalCode } = this.#child;
+    if (!this.#child.kill("SIGCONT"))
+      throw new Error(`${this.name} has ended with ${signalCode ?? exitCode}`);
   }
 
   /** `kill -9`. Resolves when the process has ended. */

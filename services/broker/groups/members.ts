@@ -127,7 +127,11 @@ export async function handleHeartbeat(
   const isMember = shard.crashes.heard(groupId, { memberId, kind, graceMs }, context.connection);
   const asksForPresence = shard.crashes.needsPresence(groupId, memberId);
   const response = { throttleTimeMs: 0, heartbeatIntervalMs, asksForPresence };
-  if (isPresence) return { ...response, errorCode: isMember ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID };
+  if (isPresence) {
+    // On an error, the client closes its presence connection.
+    const isWanted = isMember && !context.connection?.isCrowded();
+    return { ...response, errorCode: isWanted ? ErrorCode.NONE : ErrorCode.UNKNOWN_MEMBER_ID };
+  }
   if (shard.consumer.hasGroup(groupId))
     return { ...response, ...(await shard.consumer.classicHeartbeat(request, senderOf(context))) };
   const errorCode = shard.classic.heartbeat(groupId, { generation, memberId, groupInstanceId });
