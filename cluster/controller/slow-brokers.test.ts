@@ -27,7 +27,7 @@ class Judge {
       this.#nowMs += 1_000;
       for (const { id, epoch } of all) {
         const beat = { nodeId: id, brokerEpoch: epoch, speed: speeds[id - 1], slowBroker: this.repeated };
-        this.brokers.heartbeat(image, beat as SessionBeat, this.#nowMs);
+        this.brokers.heartbeat(image, { ...(beat as SessionBeat), unreachableBrokerIds: [] }, this.#nowMs);
       }
       this.brokers.judge(image, 100, this.#nowMs);
     }

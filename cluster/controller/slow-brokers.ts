@@ -53,6 +53,7 @@ export function setAsideIds(image: MetadataImage, slow: SlowBroker | null): numb
 interface Report extends BrokerSpeed {
   readonly nodeId: number;
   readonly brokerEpoch: number;
+  readonly unreachableBrokerIds: readonly number[];
 }
 
 /** A node whose usual delay stands out. */
@@ -61,6 +62,8 @@ interface Outlier {
   readonly verdict: SlowBroker;
   readonly isLasting: boolean;
   readonly isBusy: boolean;
+  /** Two of the other nodes cannot connect to each other, so they could not do without it. */
+  readonly isBridge: boolean;
 }
 
 interface Aside {
@@ -90,9 +93,9 @@ export class SlowBrokers {
   }
 
   heartbeat(image: MetadataImage, beat: SessionBeat, nowMs: number): void {
-    const { nodeId, brokerEpoch, speed, slowBroker } = beat;
+    const { nodeId, brokerEpoch, speed, slowBroker, unreachableBrokerIds } = beat;
     if (speed === null) this.#reports.delete(nodeId);
-    else this.#reports.set(nodeId, { ...speed, nodeId, brokerEpoch });
+    else this.#reports.set(nodeId, { ...speed, nodeId, brokerEpoch, unreachableBrokerIds });
     if (slowBroker !== null && nowMs < this.#adoptsUntilMs)
       this.#setAside(machineOf(image, slowBroker.nodeId), slowBroker, nowMs);
   }
@@ -105,7 +108,7 @@ export class SlowBrokers {
       nowMs < (this.#overloadedUntilMs.get(verdict.part) ?? 0);
     for (const { verdict } of lasting.filter(isOverload))
       this.#overloadedUntilMs.set(verdict.part, nowMs + overloadMs);
-    const slowest = lasting.find((one) => !one.isBusy && !isOverload(one));
+    const slowest = lasting.find((one) => !one.isBusy && !one.isBridge && !isOverload(one));
     const aside = this.#aside;
     if (aside === null) return slowest ? this.#setAside(slowest.machine, slowest.verdict, nowMs) : null;
 
@@ -175,11 +178,13 @@ function outliersOf(nodes: ReadonlyMap<number, readonly Report[]>, thresholdMs: 
     if (usualMs < limitMs) continue;
     const { load, min, ratio } = busyLoads[part];
     const loadOf = (node: readonly Report[]): number => node.reduce((sum, one) => sum + one[load], 0);
+    const isOther = (id: number): boolean => others.flat().some((one) => one.nodeId === id);
     outliers.push({
       machine,
       verdict: { nodeId, brokerEpoch, part, delayMs: usualMs, peersMs },
       isLasting: lastingMs >= limitMs,
       isBusy: loadOf(reports) >= Math.max(min, ratio * Math.max(...others.map(loadOf))),
+      isBridge: others.flat().some(({ unreachableBrokerIds }) => unreachableBrokerIds.some(isOther)),
     });
   }
   return outliers.sort((one, other) => other.verdict.delayMs - one.verdict.delayMs);

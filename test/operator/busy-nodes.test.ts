@@ -29,6 +29,14 @@ it("a controller that keeps stalling stays active, also through a longer stall",
   expect(events("candidate", "fenced")).toEqual([]);
 });
 
+it("a starved controller still steps down without its voters", async () => {
+  const { cluster, controller, others, stall } = await fixture();
+  await stall(cluster.nodes.slice(), 300, 40);
+  for (const other of others) other.crash({ kind: "process" });
+  await cluster.world.runFor(15_000);
+  expect(controller.running!.raft.isLeader()).toBe(false);
+});
+
 it("a starved cluster waits longer for a broker, but only while it is starved", async () => {
   const { cluster, others, events, stall } = await fixture();
   await stall(cluster.nodes.slice(), 300, 20);

@@ -181,6 +181,17 @@ describe("a slow broker", () => {
     expect(next.running!.problems.list()).toMatchObject([{ kind: "slow-peer", isNote: true }]);
   });
 
+  it("stays while it is the only one that both others can reach", async () => {
+    const cluster = await VirtualBrokers.start(3);
+    await create(cluster, "t", [1, 3], 2);
+    expect(cluster.node(1).running!.raft.isLeader()).toBe(true);
+    cluster.world.fabric.partition("n2", "n3");
+    await cluster.world.runFor(8_000);
+    slowDown(cluster, cluster.node(1), "disk", 200);
+    await cluster.world.runFor(20_000);
+    expect(await cluster.write("t", 10)).toBe(true);
+  });
+
   it("stays in sync where all other replicas share a rack", async () => {
     const cluster = await VirtualBrokers.start(4, (id) => ({ "broker.rack": id <= 2 ? "a" : "b" }));
     await create(cluster, "t", [1, 2, 3]);

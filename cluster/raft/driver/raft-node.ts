@@ -388,7 +388,9 @@ export class RaftNode {
     if (this.isStopped || this.messages.length >= limits.raftInboxMessagesMax) return;
     if (message.kind === "append" && message.fromId === this.leaderId())
       this.leaderSlowdown = message.slowdown;
-    this.messages.push(message);
+    // The core's ticks are already stretched by this node's own slowdown.
+    const slowdown = Math.round(message.slowdown / this.pace.slowdown);
+    this.messages.push(slowdown === message.slowdown ? message : { ...message, slowdown });
     this.scheduleTurn();
   }
 

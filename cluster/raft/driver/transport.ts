@@ -22,7 +22,7 @@ interface Inbound {
   /** Its first message asked for an echo, so the node sends echoes too. */
   echoes: boolean;
   lastMessageMs: number;
-  /** As the peer last reported it. */
+  /** As the peer last reported it, relative to that of this node. */
   slowdown: number;
 }
 
@@ -182,7 +182,7 @@ export class RaftTransport {
       return;
     }
     inbound.lastMessageMs = this.options.clock.monotonicMs();
-    if (!message.echo) inbound.slowdown = Math.max(1, message.slowdown);
+    if (!message.echo) inbound.slowdown = Math.max(1, message.slowdown / this.options.slowdown());
     if (message.echo) inbound.stream.send({ ...this.options.hello(message.fromId), echo: true });
     if (inbound.id === message.fromId) return;
     inbound.echoes = message.echo;
