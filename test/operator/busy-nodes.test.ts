@@ -4,7 +4,8 @@ import { expect, it } from "vitest";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
 
 async function fixture() {
-  const cluster = await VirtualBrokers.start(3);
+  // A node that alone keeps stalling would also be set aside, which slow-broker.test.ts covers.
+  const cluster = await VirtualBrokers.start(3, { "ottla.slow.broker.threshold.ms": -1 });
   await cluster.world.runFor(3_000);
   const controller = cluster.nodes.find(({ running }) => running!.raft.isLeader())!;
   const others = cluster.nodes.filter((node) => node !== controller);

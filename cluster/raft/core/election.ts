@@ -203,6 +203,9 @@ export function onBallot(state: RaftState, message: RaftMessage): void {
   if (countVotes(state) >= majority) {
     if (isPre) startElection(state, { transfer: false });
     else becomeLeader(state);
+    // A voter that keeps stalling may not reply again before the first quorum check.
+    const progress = state.progress.get(message.fromId);
+    if (progress !== undefined) progress.activeChecks = message.slowdown;
     return;
   }
   const refused = [...state.ballots.values()].filter((isGranted) => !isGranted).length;
