@@ -72,7 +72,7 @@ export class SlowVerdict {
     const text =
       `set aside for being slow: ${evidenceOf(slow)}. ${remedies[slow.part]}. It keeps copying, and ` +
       "returns by itself once it has been healthy for a while";
-    return slow.nodeId === this.#options.nodeId
+    return setAsideIds(this.#options.image(), slow).includes(this.#options.nodeId)
       ? [{ kind: "slow-broker", text: `it is ${text}` }]
       : [{ kind: "slow-peer", text: `broker ${slow.nodeId} is ${text}`, isNote: true }];
   }

@@ -96,8 +96,8 @@ function show(report: ClusterReport, notes: readonly string[], mirrors: MirrorSu
   print(`cluster ${clusterId}, ${controller === "none" ? "no controller" : `controller ${controller}`}`);
   const rows = brokers.map((broker) => {
     const { leads, replicas, inSync } = heldBy(report, broker.id);
-    const running = isSetAside(report, broker.id) ? "set aside" : "up";
-    const state = broker.noAnswer !== null ? "no answer" : broker.isFenced ? "fenced" : running;
+    const reached = broker.noAnswer !== null ? "no answer" : broker.isFenced ? "fenced" : "up";
+    const state = isSetAside(report, broker.id) && !broker.isFenced ? "set aside" : reached;
     return [broker.id, broker.address, broker.rack, leads, replicas, inSync, state];
   });
   print(table(["broker", "address", "rack", "leads", "replicas", "in sync", "state"], rows));

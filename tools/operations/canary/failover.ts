@@ -1,6 +1,7 @@
 // adapter: the steps of a measured failover, which `ottla failover` and `ottla bench` share: waiting for
 // a steady cluster, placing a topic, and timing the gap in writes.
 import { setTimeout as sleep } from "node:timers/promises";
+import { isRefusal } from "../../../client/errors.ts";
 import { type Admin, BrokerError } from "../../../client/index.ts";
 import { createTopicIfMissing } from "../../../client/shells.ts";
 import type { OneWriter } from "./one-writer.ts";
@@ -146,7 +147,7 @@ export async function pollUntil(
       if (await check()) return;
       last = "still false";
     } catch (error) {
-      if (isDenied(error)) throw error;
+      if (isDenied(error) || isRefusal(error)) throw error;
       last = error instanceof Error ? error.message : String(error);
     }
     if (performance.now() > deadline)

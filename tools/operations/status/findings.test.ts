@@ -107,7 +107,12 @@ const cases: Case[] = [
     /^problem: broker 3: it is slow$/,
     /Stop no other broker while broker 3 is set/,
   ],
-  ["a broker that is too slow to answer", slow([1, 2]), /^problem: broker 3 is slow$/, /under-replicated/],
+  [
+    "a broker that is too slow to answer",
+    { ...slow([1, 2]), brokers: [reachable(1), reachable(2), reachable(3, { noAnswer: "timeout" })] },
+    /^problem: broker 3 is slow$/,
+    /Stop no other broker/,
+  ],
   ["one node with two brokers", oneNode({}, 1)],
   ["one voter for three nodes", quorum([member(1)]), /^note: there is no active controller while node 1 is/],
   [

@@ -28,8 +28,11 @@ import { quorumFindings } from "./quorum-findings.ts";
 
 /** Causes come before their effects. */
 export function findingsOf(report: ClusterReport, command: CommandLine): Finding[] {
+  const brokers = report.brokers.filter(({ id }) => !isSetAside(report, id));
   return [
-    ...silenceText(report).map(problem).map(about("silence")),
+    ...silenceText({ ...report, brokers })
+      .map(problem)
+      .map(about("silence")),
     ...reportedFindings(report),
     ...fencedText(report.brokers).map(problem).map(about("redundancy")),
     ...leftOutBrokers(report, command),
@@ -47,8 +50,12 @@ export function findingsOf(report: ClusterReport, command: CommandLine): Finding
 
 // ---- Brokers ----
 
-export function isSetAside({ reportedProblems }: ClusterReport, id: number): boolean {
-  return reportedProblems.get(id)?.some(({ kind }) => kind === "slow-broker") === true;
+/** If the broker is too slow to answer, the others say so. It is not fenced while it sends heartbeats. */
+export function isSetAside({ brokers, reportedProblems }: ClusterReport, id: number): boolean {
+  if (reportedProblems.get(id)?.some(({ kind }) => kind === "slow-broker")) return true;
+  if (!brokers.some((one) => one.id === id && !one.isFenced && one.noAnswer !== null)) return false;
+  const notes = [...reportedProblems.values()].flat().filter(({ kind }) => kind === "slow-peer");
+  return notes.some(({ text }) => text.startsWith(`broker ${id} `));
 }
 
 /** A node starts and stops as a whole, so an extra broker that is down while its node is up was left out. */
