@@ -29,7 +29,10 @@ export class ResettingProxy implements AsyncDisposable {
     for (const [from, to] of [link, [broker, client]] as const) {
       from.pipe(to);
       from.on("error", () => to.destroy());
-      from.on("close", () => this.#links.delete(link));
+      from.on("close", () => {
+        this.#links.delete(link);
+        to.destroySoon();
+      });
     }
   }
 
