@@ -341,9 +341,12 @@ it("keeps its metadata when the other voters start with empty disks", async () =
   }
   await start(first, second, intact);
   expect(Buffer.from(metadata()).includes(Buffer.from(before))).toBe(true);
-  expect(nodes.flatMap(({ machine }) => machine.halts)).toMatchObject([
-    { reason: expect.stringMatching(/older/) },
-  ]);
+  // It stops if conflicting entries arrive before it learns of the other cluster. Otherwise it is refused.
+  const reasons = [
+    ...nodes.flatMap(({ machine }) => machine.halts).map(({ reason }) => reason),
+    ...(intact.running?.problems.warnings() ?? []),
+  ];
+  expect(reasons).toEqual([expect.stringMatching(/older/)]);
 });
 
 it.each(["stop", "crash"])(
