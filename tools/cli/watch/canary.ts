@@ -7,9 +7,10 @@ import { messageOf } from "../../../base/message-of.ts";
 import { realCodecs } from "../../../base/real/codecs.ts";
 import { createTopicIfMissing } from "../../../client/admin/ensure-topic.ts";
 import { nodeCount } from "../../../client/core.ts";
-import { type Admin, BrokerError } from "../../../client/index.ts";
+import type { Admin } from "../../../client/index.ts";
 import { ErrorCode, errorName } from "../../../proto/errors.ts";
 import type { CanaryListener, StartCanary } from "../../console/server/options.ts";
+import { isDenied } from "../../operations/canary/failover.ts";
 import { OneWriter, type WriterInput } from "../../operations/canary/one-writer.ts";
 import { makeBatch, makeProduceFrame, produceVersions } from "../../operations/canary/produce-frame.ts";
 import type { WireConfig } from "../../operations/canary/wire.ts";
@@ -91,8 +92,7 @@ export class Canary {
       });
       return null;
     } catch (error) {
-      if (error instanceof BrokerError && error.errorName.endsWith("AUTHORIZATION_FAILED"))
-        this.#listener?.denied(`This login may not create the topic ${canaryTopic}.`);
+      if (isDenied(error)) this.#listener?.denied(`This login may not create the topic ${canaryTopic}.`);
       return messageOf(error);
     }
   }
