@@ -2,7 +2,7 @@
 // them. The programs take `ROLE BOOTSTRAP TOPIC [NAME=VALUE ...]`. A producer sends each line of its input,
 // and a consumer prints what it reads, so one clock times both ends.
 import { spawn } from "node:child_process";
-import { join } from "node:path";
+import { extname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { Child } from "../child.ts";
 import { javaCommand, python } from "../everyday/load-client.ts";
@@ -32,7 +32,7 @@ export async function preparePrograms(folder: string): Promise<Program[]> {
   const java = await javaCommand(folder, here("DeliveryApp.java"), flags);
   const librdkafka = [await python(), here("librdkafka_app.py")];
   return [
-    { name: "ottla", command: [process.execPath, here("ottla-app.ts")] },
+    { name: "ottla", command: [process.execPath, here(`ottla-main${extname(import.meta.filename)}`)] },
     { name: "java", command: java },
     { name: "java-tuned", command: java, settings: documentedSettings.java },
     { name: "librdkafka-tuned", command: librdkafka, settings: documentedSettings.librdkafka },

@@ -1,4 +1,4 @@
-// The application of application.ts, with Ottla's client. It is not part of the package.
+// The application of application.ts, with Ottla's client.
 import { createInterface } from "node:readline";
 import { Consumer, Producer } from "../../../client/index.ts";
 
