@@ -15,6 +15,12 @@ cache=${OTTLA_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/ottla-ci}
 
 die() { echo "$*" >&2; exit 1; }
 
+# After a run was interrupted during an installation, apt refuses to work until dpkg has finished that one.
+finish_installation() {
+  [ "$(id -u)" = 0 ] && [ -n "$(ls -A /var/lib/dpkg/updates 2>/dev/null)" ] || return 0
+  DEBIAN_FRONTEND=noninteractive timeout 300 dpkg --configure -a >/dev/null 2>&1 </dev/null
+}
+
 packages() { # packages COMMAND:PACKAGE...
   local missing=() wanted log
   for wanted; do command -v "${wanted%%:*}" >/dev/null 2>&1 || missing+=("${wanted##*:}"); done
@@ -43,6 +49,7 @@ containers() {
   timeout 900 bash deploy/ci/image.sh "$image" || exit 1
 }
 
+[ "${1:-}" = done ] || finish_installation
 case ${1:-} in
   kcat) packages kcat:kcat ;;
   clients) bash test/conformance/python/install.sh >/dev/null ;;
