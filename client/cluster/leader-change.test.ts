@@ -55,6 +55,18 @@ describe("a consumer", () => {
     await read();
   });
 
+  it("sends no interim fetch once it has been throttled", async () => {
+    const { fake, read, interim } = await setUp();
+    const usual = fake.fault;
+    const body = { throttleTimeMs: 5, errorCode: ErrorCode.NONE, sessionId: 0, responses: [] };
+    fake.fault = (one) => (one.api === "Fetch" && one.broker === 3 ? { kind: "answer", body } : usual(one));
+    await fake.world.runFor(1_000);
+    fake.fault = usual;
+    fake.log("t").moveTo(2);
+    await read();
+    expect(interim()).toBe(0);
+  });
+
   it("takes a moved partition into the session although fetches overlap", async () => {
     const { fake, read, interim } = await setUp();
     fake.fault = ({ api }) => (api === "Fetch" ? { kind: "delay", ms: 200 } : null);
