@@ -19,6 +19,11 @@ const partitionOf = (cluster: VirtualBrokers, topic = "t"): PartitionImage =>
 const isrOf = (cluster: VirtualBrokers, topic = "t"): string =>
   partitionOf(cluster, topic).isr.toSorted().join();
 
+function eventsOf({ nodes }: VirtualBrokers, kind: string): object[] {
+  const events = nodes.flatMap(({ running }) => running!.timeline.events.since(0));
+  return events.filter((event) => event.kind === kind).map(({ detail }) => detail);
+}
+
 async function create(cluster: VirtualBrokers, name: string, replicas: number[], minIsr = 1): Promise<void> {
   const configs = { "min.insync.replicas": minIsr };
   await cluster.run(cluster.admin.createTopics([{ name, replicaAssignments: [replicas], configs }]));
@@ -65,6 +70,8 @@ describe("a slow broker", () => {
     expect(["t", "pair", "strict"].map((one) => isrOf(cluster, one))).toEqual(["2,3", "1,2", "1,2,3"]);
     expect(["t", "pair", "strict"].map((one) => partitionOf(cluster, one).leader)).toEqual([2, 2, 2]);
     expect(cluster.node(1).running!.problems.warnings().join()).toMatch(evidence);
+    const setAside = { broker: 1, evidence: expect.stringMatching(evidence) };
+    expect(eventsOf(cluster, "broker-set-aside")).toContainEqual(setAside);
     expect(await longestWriteMs(cluster, () => world.runFor(2_000))).toBeLessThan(50);
 
     await longestWriteMs(cluster, async () => {
@@ -80,6 +87,8 @@ describe("a slow broker", () => {
     expect(isrOf(cluster)).toBe("2,3");
     await cluster.until("it leads again", () => partitionOf(cluster).leader === 1);
     expect(cluster.node(1).running!.problems.warnings()).toEqual([]);
+    const reinstated = { broker: 1, evidence: expect.stringContaining("not been slower") };
+    expect(eventsOf(cluster, "broker-reinstated")).toContainEqual(reinstated);
   });
 
   it("holds up no reassignment, and returns at once when the rule is turned off", async () => {

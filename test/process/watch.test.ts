@@ -273,6 +273,8 @@ describe("ottla watch", () => {
       "truncated",
       "replica-offline",
       "unregistered",
+      "broker-set-aside",
+      "broker-reinstated",
     ];
     const missing = Object.keys(timelineKinds).filter((kind) => !seen.has(kind) && !notHere.includes(kind));
     expect(missing).toEqual([]);

@@ -5,6 +5,6 @@ import { nextRelease } from "./next-release.ts";
 
 it("builds the simulated next release", { timeout: 60_000 }, () => {
   using next = nextRelease();
-  const version = execFileSync(process.execPath, [next.launcher, "--version"], { encoding: "utf8" });
-  expect(version).toMatch(/\d+\.\d+\.\d+/);
+  const help = execFileSync(process.execPath, [next.launcher, "start", "--help"], { encoding: "utf8" });
+  expect(help).toContain("ottla start");
 });
