@@ -4,7 +4,9 @@
 //
 // A handler that never marks and pauses after every batch has to advance, although its calls are just those
 // of one that has not reached its first mark. Two things tell them apart: whether the handler's code can mark
-// at all, and whether it has looked at its last record.
+// at all, and whether it has looked at its last record. The calls alone cannot replace the first: an inline
+// handler that takes the context for its signal would be repeated, and one that reads its batch and pauses
+// before its first mark would lose it. A bound function hides its code, but not its number of parameters.
 import type { RunSettings } from "./run-options.ts";
 
 /**
@@ -28,13 +30,16 @@ type Marks = "yes" | "no" | "unknown";
 
 export class MarkUsage {
   readonly #declared: RunSettings<never>["processedOn"];
+  readonly #takesOnlyBatch: boolean;
   #marks: Marks;
   #isNew = true;
   #hasPaused = false;
 
   constructor({ processedOn, eachBatch }: Pick<RunSettings<never>, "processedOn" | "eachBatch">) {
     this.#declared = processedOn;
-    this.#marks = marksIn(String(eachBatch));
+    const source = String(eachBatch);
+    this.#marks = marksIn(source);
+    this.#takesOnlyBatch = source.includes("[native code]") && eachBatch?.length === 1;
   }
 
   /** Watching slows a handler down, so it is limited to its first batches, unless it pauses. */
@@ -56,7 +61,7 @@ export class MarkUsage {
     if (this.#marks === "no" || !(wasPaused || isEnding)) return "processed";
     if (this.#marks === "yes" || sawLastRecord === false) return "doubted";
     if (!wasPaused) return "processed";
-    return wasDoubted ? "assumed" : "doubted";
+    return wasDoubted || this.#takesOnlyBatch ? "assumed" : "doubted";
   }
 }
 
