@@ -162,6 +162,7 @@ export {
   type RetryOptions,
   type RetryTopicsOptions,
   retry,
+  retryAfter,
   retryTopics,
   skip,
   stop,

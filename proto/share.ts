@@ -21,6 +21,12 @@ export const closingEpoch = -1;
 
 export const memberIdLengthMax = 36;
 
+/** The most by which a member with a blocked event loop can prolong its locks. */
+export const busyMsMax = 300_000;
+
+/** This many different records that fail, with no success in between, indicate an outage. */
+export const outageRecordsMin = 5;
+
 /** The headers of a dead letter that a broker wrote. All values are text. */
 export const deadLetterHeaders = {
   topic: "__dlq.errors.topic",

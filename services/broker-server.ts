@@ -162,6 +162,7 @@ export class BrokerServer implements MetadataFollower {
       memory: options.memory,
       replica: partition,
       partitionLags: (request) => this.monitoring.partitionLags(request),
+      retention: (topicName) => topicConfigs.retention(topicName),
     });
     this.monitoring = new BrokerMonitoring({ ...parts, replicas }, this.shares);
     const producerIds = new ProducerIds(controller, directories.clusterId);

@@ -155,7 +155,18 @@ const groupOffset: Shape<NewGroupOffset> = {
 const shareOffset: Shape = {
   fields: { topic: null, partition: null, offset: null },
   spellings: { startOffset: "offset" },
-  carried: ["timestamp", "leaderEpoch", "metadata", "lag", "waiting", "held", "failed", "problem"],
+  carried: [
+    "timestamp",
+    "leaderEpoch",
+    "metadata",
+    "lag",
+    "waiting",
+    "held",
+    "delayed",
+    "failed",
+    "deleted",
+    "problem",
+  ],
 };
 
 const removal: Shape<MemberRemoval> = { fields: { members: null, reason: null }, remedies };

@@ -284,10 +284,17 @@ function toShareLag(group: GroupLag, offsets: readonly ShareGroupOffset[]): Grou
       lag,
       waiting = null,
       held = null,
+      delayed = null,
+      deleted = null,
       failed = null,
       problem = null,
     } = byPartition.get(topicPartitionKey(row)) ?? {};
-    return { ...row, lag: lag ?? -1, member: null, delivery: { waiting, held, failed, problem } };
+    return {
+      ...row,
+      lag: lag ?? -1,
+      member: null,
+      delivery: { waiting, held, delayed, failed, deleted, problem },
+    };
   });
   const lag = offsets.reduce((sum, row) => sum + (row.lag ?? 0), 0);
   return { ...group, lag, partitions, delivery: totalDelivery(offsets) };

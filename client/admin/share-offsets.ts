@@ -2,9 +2,10 @@
 import type { Uuid } from "../../base/uuid.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis, type ResponseOf } from "../../proto/kafka/apis.ts";
+import type { ShareState } from "../../proto/peer/peer-api.ts";
 import { brokerError, ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
-import { sortPartitions, type TopicPartition } from "../topic-partition.ts";
+import { sortPartitions, type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 import { onCoordinator, onCoordinators } from "./coordinator-requests.ts";
 import type { ShareGroupOffset } from "./share-delivery.ts";
@@ -13,6 +14,9 @@ export interface NewShareGroupOffset extends TopicPartition {
   /** The first offset to deliver. */
   readonly offset: number;
 }
+
+/** The offsets below `end` are finished, except for `ranges`, which have their attempts and delays. */
+export type ShareProgress = Pick<ShareState, "end" | "ranges">;
 
 interface Outcome {
   readonly errorCode: number;
@@ -53,19 +57,40 @@ export function toShareOffsets(
       const error = errorIn("its state is unavailable", row);
       const lag = error ? null : known(row.lag);
       const held = known(row.heldRecords);
+      const delayed = known(row.delayedRecords);
       return {
         topic,
         partition: row.partitionIndex,
         offset: error ? null : row.startOffset,
         lag,
-        waiting: lag === null || held === null ? null : Math.max(0, lag - held),
+        waiting: lag === null || held === null ? null : Math.max(0, lag - held - (delayed ?? 0)),
         held,
+        delayed,
         failed: known(row.failedRecords),
+        deleted: known(row.deletedRecords),
         problem: error?.message ?? (row.problem || null),
       };
     }),
   );
   return errorIn(`list the offsets of share group ${group.groupId}`, group) ?? sortPartitions(offsets);
+}
+
+/** By `topicPartitionKey`. It is empty on Apache Kafka, and on releases before 0.6. */
+export async function listShareProgress(
+  calls: AdminCalls,
+  groupId: string,
+): Promise<Map<string, ShareProgress>> {
+  const what = `list the progress of share group ${groupId}`;
+  const found = new Map<string, ShareProgress>();
+  await onCoordinator(calls, { kind: "group", what, id: groupId }, async ({ send }) => {
+    const request = { groups: [{ groupId, topics: null }], asksForProgress: true };
+    const [group] = (await send(apis.DescribeShareGroupOffsets, request)).groups;
+    for (const { topicName: topic, partitions } of group!.topics)
+      for (const { partitionIndex: partition, end, ranges } of partitions)
+        if (end >= 0) found.set(topicPartitionKey({ topic, partition }), { end, ranges });
+    return group!.errorCode === ErrorCode.GROUP_ID_NOT_FOUND ? null : errorIn(what, group!);
+  });
+  return found;
 }
 
 /** With `copyIdOf`, a late request of a mirror cannot rewind a group whose topics have been promoted. */
@@ -74,6 +99,7 @@ export async function alterShareOffsets(
   groupId: string,
   offsets: readonly NewShareGroupOffset[],
   copyIdOf?: (topic: string) => Uuid | undefined,
+  progressOf?: (partition: TopicPartition) => ShareProgress | undefined,
 ): Promise<void> {
   const what = `alter the offsets of share group ${groupId}`;
   for (const { topic, partition, offset } of offsets) {
@@ -85,7 +111,11 @@ export async function alterShareOffsets(
   const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([topicName, rows]) => ({
     topicName,
     copyId: copyIdOf?.(topicName),
-    partitions: rows.map(({ partition, offset }) => ({ partitionIndex: partition, startOffset: offset })),
+    partitions: rows.map((one) => ({
+      partitionIndex: one.partition,
+      startOffset: one.offset,
+      ...progressOf?.(one),
+    })),
   }));
   await onCoordinator(calls, { kind: "group", what, id: groupId }, async ({ send }) => {
     const response = await send(apis.AlterShareGroupOffsets, { groupId, topics });

@@ -22,7 +22,7 @@ import {
   type RecordOrigin,
   retryHeaders,
 } from "./failure-headers.ts";
-import { type FailureStep, nextStep, outageRetryMs } from "./failure-policy.ts";
+import { type FailureStep, nextStep, outageRetryMs, RetryAfter } from "./failure-policy.ts";
 import { type FailedJob, retryStateOf } from "./jobs.ts";
 import type { FailureTopics } from "./retry-topics.ts";
 import { FailedRecordError, type RunSettings } from "./run-options.ts";
@@ -30,14 +30,28 @@ import type { RetryTopic, RunProducer, RunRecord, RunTopics } from "./run-source
 
 /** What happens to a job whose handler failed. */
 export type FailureOutcome =
-  | { readonly kind: "retry"; readonly delayMs: number }
+  | { readonly kind: "retry"; readonly delayMs: number; readonly isPostponed?: boolean }
   /** This many of its records count as processed, starting from the first unprocessed one. */
-  | { readonly kind: "processed"; readonly count: number; readonly isSkipped?: boolean }
+  | {
+      readonly kind: "processed";
+      readonly count: number;
+      readonly isSkipped?: boolean;
+      readonly isDeadLetter?: boolean;
+    }
   /** The partition was given up meanwhile: its next owner reads the records again. */
   | { readonly kind: "abandoned" }
   | { readonly kind: "stop"; readonly error: HandlerError };
 
 type FailureSettings = Pick<RunSettings<never>, "onError" | "shouldRetry">;
+
+interface Circumstances {
+  /** Only the first unprocessed record of the job failed, not all that are left. */
+  readonly isSingle: boolean;
+  /** Aborting it ends attempts to write records. */
+  readonly signal: AbortSignal;
+  /** Asked about a failure that a retry could cure. Returns a delay if it should not count. */
+  readonly spare?: (() => number | null) | undefined;
+}
 
 /** Records of one batch that are written to another topic at the same time. */
 const parallelWritesMax = 500;
@@ -60,15 +74,8 @@ export class FailureHandler {
     this.#writer = writer;
   }
 
-  /**
-   * `isSingle` means that only the first unprocessed record of the job failed, not all that are left.
-   * Aborting `signal` ends attempts to write records. Never rejects.
-   */
-  async handle(
-    job: FailedJob,
-    thrown: unknown,
-    how: { readonly isSingle: boolean; readonly signal: AbortSignal },
-  ): Promise<FailureOutcome> {
+  /** Never rejects. */
+  async handle(job: FailedJob, thrown: unknown, how: Circumstances): Promise<FailureOutcome> {
     const { attempts, partition, decodeError } = job;
     const cause = causeOf(thrown);
     const error = asError(cause);
@@ -77,15 +84,11 @@ export class FailureHandler {
     const outage = job.processed < job.records.length ? registryOutageIn(cause) : null;
     if (outage !== null) {
       if (!outage.retriable || decodeError !== null) return stopAt(job, "it needs a schema registry", cause);
-      emitEvent(this.#onEvent, {
-        kind: "recordRetried",
-        ...failedRecordOf(job, error),
-        delayMs: outageRetryMs,
-      });
-      // The record is not at fault, so this attempt does not count.
-      job.attempts--;
-      return { kind: "retry", delayMs: outageRetryMs };
+      return this.#uncounted(job, error, outageRetryMs);
     }
+    const wish = causeIn(cause, (one) => one instanceof RetryAfter) as RetryAfter | null;
+    if (wish !== null && decodeError === null && job.processed < job.records.length)
+      return { ...this.#uncounted(job, error, wish.delayMs), isPostponed: true };
     let canRetry = decodeError === null;
     if (canRetry) {
       try {
@@ -94,6 +97,8 @@ export class FailureHandler {
         return stopAt(job, "shouldRetry threw", problem);
       }
     }
+    const sparedMs = canRetry ? (how.spare?.() ?? null) : null;
+    if (sparedMs !== null) return this.#uncounted(job, error, sparedMs);
     const { level } = partition.runTopic;
     const failure = { attempt: attempts, level, canRetry, draw: this.#env.random.float() };
     const step = nextStep(this.#settings.onError, failure);
@@ -117,6 +122,13 @@ export class FailureHandler {
     return await (job.scope ? job.scope(move) : move());
   }
 
+  /** The record is not at fault, so this attempt does not count. */
+  #uncounted(job: FailedJob, error: Error, delayMs: number): FailureOutcome & { kind: "retry" } {
+    emitEvent(this.#onEvent, { kind: "recordRetried", ...failedRecordOf(job, error), delayMs });
+    job.attempts--;
+    return { kind: "retry", delayMs };
+  }
+
   async #moveOrSkip(
     job: FailedJob,
     count: number,
@@ -130,7 +142,12 @@ export class FailureHandler {
         const some = records.slice(at, at + parallelWritesMax);
         await Promise.all(some.map((record) => this.#moveOrSkipOne(job, record, step, error, signal)));
       }
-      return { kind: "processed", count, isSkipped: step.kind === "skip" };
+      return {
+        kind: "processed",
+        count,
+        isSkipped: step.kind === "skip",
+        isDeadLetter: step.kind === "deadLetter",
+      };
     } catch (problem) {
       if (problem instanceof AbandonedError) return { kind: "abandoned" };
       const topic = step.kind === "deadLetter" ? "the dead-letter topic" : "a retry topic";

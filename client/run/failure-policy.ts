@@ -4,7 +4,7 @@
 import { limits } from "../../base/limits.ts";
 import { shareClass } from "../../base/shared-identity.ts";
 import { ClientError } from "../errors.ts";
-import { type OptionRule, type OptionRules, readOptions, whole } from "../options/read-options.ts";
+import { type OptionRule, type OptionRules, quote, readOptions, whole } from "../options/read-options.ts";
 
 export interface RetryOptions {
   /** How many times the handler is called for a record, including the first call. */
@@ -218,6 +218,41 @@ export function stop(): FailurePolicy {
 /** Skips the record and continues. It is logged and reported as a `recordSkipped` event. */
 export function skip(): FailurePolicy {
   return new FailurePolicy([{ kind: "skip" }]);
+}
+
+/** What `retryAfter` returns. */
+export class RetryAfter extends Error {
+  static {
+    shareClass(RetryAfter, "RetryAfter");
+  }
+
+  readonly delayMs: number;
+
+  constructor(delayMs: number) {
+    super(`the handler has postponed its record by ${delayMs} ms`);
+    this.name = "RetryAfter";
+    this.delayMs = delayMs;
+  }
+}
+
+/**
+ * Throw the result to have the handler called again after `delayMs`, which can be up to a week. That uses no
+ * attempt, whatever the policy. In a queue on Ottla, the job waits at the broker. In a consumer group, records
+ * that are ordered after this one wait too. Throws `ClientError` INVALID_OPTION.
+ *
+ * @example
+ * if (response.status === 429) throw retryAfter(60_000);
+ */
+export function retryAfter(delayMs: number): Error {
+  return new RetryAfter(readDelay("retryAfter", delayMs));
+}
+
+/** A time that has already passed means no delay. Throws ClientError INVALID_OPTION. */
+export function readDelay(call: string, delayMs: unknown): number {
+  if (typeof delayMs === "number" && delayMs <= limits.runRetryDelayMsMax)
+    return Math.max(0, Math.ceil(delayMs));
+  const wanted = `a number of milliseconds up to ${limits.runRetryDelayMsMax} (a week)`;
+  throw new ClientError("INVALID_OPTION", `${call}: the delay is ${quote(delayMs)}; it should be ${wanted}`);
 }
 
 export interface Failure {

@@ -44,7 +44,11 @@ export class RunClients {
     return this.#admin;
   }
 
-  readonly ensureTopic: RunTopics["ensureTopic"] = async ({ name, like }) => {
+  /** `settingsOf` is called only if the topic is missing. */
+  readonly ensureTopic = async (
+    { name, like }: Parameters<RunTopics["ensureTopic"]>[0],
+    settingsOf?: () => Promise<Record<string, string>>,
+  ): Promise<{ partitions: number }> => {
     const admin = this.admin();
     try {
       const [existing] = await admin.describeTopics([name]);
@@ -56,12 +60,24 @@ export class RunClients {
     const { partitions } = original!;
     const replicationFactor = Math.max(1, ...partitions.map(({ replicas }) => replicas.length));
     const topic = { name, partitions: partitions.length, replicationFactor };
-    try {
-      await ensureTopic(admin, { ...topic, configs: { "max.message.bytes": movedRecordBytesMax } });
-    } catch (error) {
-      // Hosted clusters cap the setting.
-      if (!hasBrokerCode(error, "POLICY_VIOLATION") && !hasBrokerCode(error, "INVALID_CONFIG")) throw error;
-      await ensureTopic(admin, topic);
+    const own = (await settingsOf?.()) ?? {};
+    // Hosted clusters cap these settings.
+    const isCreatedWith = (configs: Record<string, string | number>): Promise<boolean> =>
+      ensureTopic(admin, { ...topic, configs }).then(
+        () => true,
+        (error) => {
+          if (hasBrokerCode(error, "POLICY_VIOLATION") || hasBrokerCode(error, "INVALID_CONFIG"))
+            return false;
+          throw error;
+        },
+      );
+    if (!(await isCreatedWith({ ...own, "max.message.bytes": movedRecordBytesMax }))) {
+      const hasOwn = Object.keys(own).length > 0;
+      if (!hasOwn || !(await isCreatedWith(own))) {
+        if (hasOwn)
+          this.#env.log.warn({ topic: name, ...own }, "the cluster refuses these settings for a new topic");
+        await ensureTopic(admin, topic);
+      }
     }
     const [created] = await admin.describeTopics([name]);
     return { partitions: created!.partitions.length };

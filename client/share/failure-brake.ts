@@ -1,5 +1,6 @@
 // core: slows a worker down while all its jobs fail. Failing is quick and frees a handler, so a worker that
 // has lost its database would otherwise take the whole queue from the others, and turn it into dead letters.
+import { MinHeap } from "../../base/min-heap.ts";
 
 /** The jobs themselves may be at fault, so the worker still tries a new one this often. */
 const probeMs = 1_000;
@@ -7,6 +8,8 @@ const probeMs = 1_000;
 export class FailureBrake<Job> {
   /** Jobs that have failed and are not finished yet. */
   readonly #failed = new Set<Job>();
+  /** When the retries are due that this streak has left with the broker. */
+  readonly #dueTimes = new MinHeap<number>((one, other) => one < other);
   readonly #streakMax: number;
   #streak = 0;
   #receivedMs = 0;
@@ -22,23 +25,26 @@ export class FailureBrake<Job> {
 
   succeeded(): void {
     this.#streak = 0;
+    while (this.#dueTimes.size > 0) this.#dueTimes.pop();
   }
 
-  /** Returns true if this failure applies the brake. */
-  willRetry(job: Job): boolean {
+  /** Returns true if this failure applies the brake. A job that has failed before adds nothing to the streak. */
+  willRetry(job: Job, hasFailedBefore: boolean): boolean {
     if (this.#failed.has(job)) return false;
     this.#failed.add(job);
-    return ++this.#streak === this.#streakMax;
+    return !hasFailedBefore && ++this.#streak === this.#streakMax;
   }
 
-  finished(job: Job): void {
-    this.#failed.delete(job);
+  /** `dueMs` is the time of its retry, if it waits at the broker. */
+  finished(job: Job, dueMs: number | null): void {
+    if (this.#failed.delete(job) && dueMs !== null) this.#dueTimes.push(dueMs);
   }
 
   limit(demand: number, nowMs: number): number {
+    while ((this.#dueTimes.peek() ?? Number.POSITIVE_INFINITY) <= nowMs) this.#dueTimes.pop();
     if (this.#streak < this.#streakMax) return demand;
     return Math.max(
-      demand - this.#failed.size,
+      demand - this.#failed.size - this.#dueTimes.size,
       nowMs - this.#receivedMs >= probeMs ? Math.min(demand, 1) : 0,
     );
   }

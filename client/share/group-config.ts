@@ -7,6 +7,7 @@ import { apis } from "../../proto/kafka/apis.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import { lookUpCoordinator } from "../cluster/coordinators.ts";
 import { asError, brokerError, ClientError } from "../errors.ts";
+import { listText } from "../health/problems.ts";
 import { warnOnce } from "../options/warn-once.ts";
 import { isDenial } from "./share-errors.ts";
 import type { ShareSettings } from "./share-options.ts";
@@ -39,7 +40,13 @@ export class GroupConfig {
   }
 
   /** Reads the settings and stores the options. After a retriable error, call it again. */
-  async prepare(hasRetryTopics: boolean): Promise<void> {
+  async prepare({
+    topics,
+    hasRetryTopics,
+  }: {
+    topics: readonly string[];
+    hasRetryTopics: boolean;
+  }): Promise<void> {
     const { groupId, offsetReset, isolation } = this.#settings;
     await this.#read();
     const reset = offsetReset ?? this.#values?.get(resetName);
@@ -48,7 +55,7 @@ export class GroupConfig {
       throw new ClientError("INVALID_OPTION", `run: ${text}; retryTopics needs offsetReset: "earliest"`);
     }
     if (offsetReset !== null) await this.#store("offsetReset", resetName, offsetReset);
-    else if (reset === "latest") await this.#warnIfNew();
+    else if (reset === "latest") await this.#warnIfNew(topics);
     if (isolation !== null)
       await this.#store("isolation", "share.isolation.level", isolationLevels[isolation]);
   }
@@ -123,13 +130,23 @@ export class GroupConfig {
     warnOnce(this.#env.log, `share group ${this.#settings.groupId} ${text}`);
   }
 
-  async #warnIfNew(): Promise<void> {
+  async #warnIfNew(topics: readonly string[]): Promise<void> {
     const { groupId } = this.#settings;
     const { host, port } = await lookUpCoordinator(this.#cluster, groupId, "group");
     const connection = await this.#cluster.connections.connect({ host, port }, "control");
     const { groups } = await connection.request(apis.ShareGroupDescribe, { groupIds: [groupId] });
-    if (groups[0]?.errorCode !== ErrorCode.GROUP_ID_NOT_FOUND) return;
-    this.#warn('is new and skips existing records; a new group with offsetReset: "earliest" processes them');
+    if (groups[0]?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND)
+      return this.#warn(
+        'is new and skips existing records; a new group with offsetReset: "earliest" processes them',
+      );
+    const body = { groups: [{ groupId, topics: null }] };
+    const [offsets] = (await connection.request(apis.DescribeShareGroupOffsets, body)).groups;
+    const added = topics.filter((name) => !offsets?.topics.some(({ topicName }) => topicName === name));
+    if (added.length === 0 || offsets?.errorCode !== ErrorCode.NONE) return;
+    this.#warn(
+      `has not read ${listText(added)} before, and skips the records that are there already; to process them, ` +
+        'stop its workers and run `ottla group reset` for those topics, and set offsetReset: "earliest" for the future',
+    );
   }
 }
 

@@ -2,7 +2,8 @@
 //
 // A crash costs a delivery of every record that the worker holds. A record that has only two runs left is
 // therefore a suspect, and suspects start one at a time: in ascending order on one delivery, and descending
-// on the next. Those on either side of a record that crashes its worker thus get to finish.
+// on the next. Those on either side of a record that crashes its worker thus get to finish. On Ottla, where
+// handing records back is free, a record's last run is also alone in its worker.
 
 export interface QueuedJob {
   readonly held: { readonly firstOffset: number; readonly deliveryCount: number };
@@ -25,6 +26,10 @@ export function isExhausted(deliveryCount: number, deliveryLimit: number): boole
 
 export function isSuspect(deliveryCount: number, deliveryLimit: number): boolean {
   return deliveryCount > 1 && isExhausted(deliveryCount + 2, deliveryLimit);
+}
+
+export function isLastRun(deliveryCount: number, deliveryLimit: number): boolean {
+  return deliveryCount > 1 && isExhausted(deliveryCount + 1, deliveryLimit);
 }
 
 export class JobQueue<Job extends QueuedJob> {

@@ -1,6 +1,6 @@
-// shell: a member's share session with one broker. It has one request in flight: a renewal, a fetch that
-// carries acknowledgements, or acknowledgements alone. The broker releases a session's records when its
-// connection closes, so any failure of a whole request closes the connection and loses every lock.
+// shell: a member's share session with one broker. It has one request in flight: claims for locks in doubt,
+// a renewal, a fetch that carries acknowledgements, or acknowledgements alone. A session ends with its
+// connection, so any failure of a whole request closes the connection and puts every lock in doubt.
 import { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
@@ -19,6 +19,7 @@ import {
   type Lock,
   type LockObserver,
   type LockStart,
+  overlap,
   PartitionLocks,
   type SharePartition,
 } from "./partition-locks.ts";
@@ -32,6 +33,10 @@ export interface SessionHost extends LockObserver {
   readonly memberId: string;
   /** Released records have not failed. Ottla then does not count their delivery; Apache Kafka does. */
   readonly handsBack: boolean;
+  /** How much longer than usual locks should last, because handlers have been blocking the event loop. */
+  readonly busyMs: number;
+  /** How many more records the last leader with any recommends taking at once; -1 for no limit. */
+  fairShare: number;
   /** The longest stall of the event loop that has ended within this time. */
   blockedMs(withinMs: number): number;
   acquired(partition: PartitionLocks, records: HeldRecord[]): void;
@@ -47,10 +52,11 @@ const versions = { min: shareFetchVersion };
 const overdueAfterMs = 1_000;
 /** Renewals also keep a busy worker's connection from being closed as idle, which would end its locks. */
 const renewalMsMax = 15_000;
-/** After these, the broker has none of the partition's locks. */
+/** A busy worker hears of a new leader only when it renews, and its records are reserved for five seconds. */
+const reclaimableRenewalMs = 1_000;
+/** After these, the broker has none of the partition's locks, but another may grant them again. */
+const movedCodes: readonly number[] = [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH];
 const goneCodes: readonly number[] = [
-  ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  ErrorCode.FENCED_LEADER_EPOCH,
   ErrorCode.FENCED_STATE_EPOCH,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.UNKNOWN_TOPIC_ID,
@@ -72,6 +78,9 @@ export class LeaderSession implements FetchCandidate {
   /** When the request in flight is overdue; null if there is none. */
   #dueMs: number | null = null;
   #isRenewalDue = false;
+  /** Locks have details that the broker has not been told yet. */
+  #hasNews = false;
+  #hasExtensions = false;
 
   constructor(host: SessionHost, brokerId: number) {
     const { retryBackoffMs: baseMs, retryBackoffMaxMs: maxMs } = host.settings;
@@ -92,7 +101,9 @@ export class LeaderSession implements FetchCandidate {
 
   /** Nothing is in flight, and nothing waits to be acknowledged. */
   get isSettled(): boolean {
-    return this.#dueMs === null && !this.partitions.some(({ hasUnsent }) => hasUnsent);
+    const isPending = ({ hasUnsent, doubts }: PartitionLocks): boolean =>
+      hasUnsent || doubts.keys().some(({ outcome }) => outcome !== null);
+    return this.#dueMs === null && !this.#hasNews && !this.partitions.some(isPending);
   }
 
   get holdsRecords(): boolean {
@@ -103,19 +114,43 @@ export class LeaderSession implements FetchCandidate {
     if (this.#dueMs !== null || this.#isRenewalDue || this.#connection === null) return false;
     // A fetch would also fetch the partitions that it acknowledges.
     const nowMs = this.#nowMs;
-    return this.#withUnsent(nowMs).every((one) => one.isFetchable(nowMs));
+    return (
+      this.#withDoubts(nowMs).length === 0 && this.#withUnsent(nowMs).every((one) => one.isFetchable(nowMs))
+    );
   }
 
   assign(assigned: readonly SharePartition[]): void {
     for (const partition of this.partitions) partition.isAssigned = false;
-    for (const one of assigned) {
-      const key = keyOf(one.topicId, one.partition);
-      if (!this.#byKey.has(key)) this.#byKey.set(key, new PartitionLocks(one, this.#host));
-      this.#byKey.get(key)!.isAssigned = true;
-    }
+    for (const one of assigned) this.locksOf(one).isAssigned = true;
     for (const [key, { isAssigned, isInSession, size }] of this.#byKey)
       if (!isAssigned && !isInSession && size === 0) this.#byKey.delete(key);
     this.partitions = [...this.#byKey.values()];
+  }
+
+  locksOf(one: SharePartition): PartitionLocks {
+    const key = keyOf(one.topicId, one.partition);
+    if (!this.#byKey.has(key)) {
+      this.#byKey.set(key, new PartitionLocks(one, this.#host));
+      this.partitions.push(this.#byKey.get(key)!);
+    }
+    return this.#byKey.get(key)!;
+  }
+
+  /** Renews all locks with the next request, so that the broker learns their details. */
+  renewSoon(): void {
+    this.#hasNews = this.#hasExtensions && this.#connection !== null;
+    this.#isRenewalDue ||= this.#hasNews;
+  }
+
+  /** Writes at once, even behind a request in flight, because the event loop may not turn for a while. */
+  extendLocks(busyMs: number): void {
+    const locks = this.partitions.flatMap((one) => (one.doubts.size === 0 ? one.all() : []));
+    if (!this.#hasExtensions || !this.#connection?.isOpen || locks.length === 0) return;
+    const { settings, memberId } = this.#host;
+    const body = { groupId: settings.groupId, memberId, busyMs };
+    // The next renewal finds out what has become of the locks.
+    this.#connection.request(apis.ShareAcknowledge, body, { versions }).catch(() => {});
+    for (const lock of locks) lock.start = { ...lock.start, latestMs: this.#nowMs + busyMs };
   }
 
   /** Notices a closed connection, expired locks, and locks that are due for renewal. */
@@ -124,9 +159,12 @@ export class LeaderSession implements FetchCandidate {
       this.reset(new ClientError("CONNECTION_LOST", `the connection to broker ${this.brokerId} closed`));
     const nowMs = this.#nowMs;
     for (const partition of this.partitions) {
-      const expired = partition.open().filter(({ start }) => nowMs >= start.latestMs + this.#lockMs);
+      const isOver = ({ start }: Lock): boolean => nowMs >= start.latestMs + this.#lockMs;
+      partition.giveUp(isOver);
+      const expired = partition.open().filter(isOver);
       if (expired.length > 0) partition.end(expired, this.#expired());
     }
+    this.#hasNews &&= mayRenew && this.holdsRecords;
     this.#isRenewalDue = mayRenew && this.#dueRenewals().size > 0;
   }
 
@@ -136,9 +174,13 @@ export class LeaderSession implements FetchCandidate {
     const nowMs = this.#nowMs;
     const renewals = this.#isRenewalDue ? this.#dueRenewals() : null;
     this.#isRenewalDue = false;
+    const doubted = this.#withDoubts(nowMs);
+    if (renewals !== null && doubted.length === 0) this.#hasNews = false;
     if (this.#connection === null) {
-      if (this.partitions.some((one) => one.isFetchable(nowMs))) void this.#track(0, this.#connect());
-    } else if (renewals?.size) void this.#track(0, this.#acknowledge(renewals, true));
+      if (doubted.length > 0 || this.partitions.some((one) => one.isFetchable(nowMs)))
+        void this.#track(0, this.#connect());
+    } else if (doubted.length > 0) void this.#track(0, this.#reclaim(doubted));
+    else if (renewals?.size) void this.#track(0, this.#acknowledge(renewals, true));
     else if (grant !== undefined) void this.#track(grant.maxWaitMs, this.#fetch(grant));
     else if (this.#withUnsent(nowMs).length > 0)
       void this.#track(0, this.#acknowledge(this.#takeUnsent(this.#withUnsent(nowMs)), false));
@@ -150,7 +192,7 @@ export class LeaderSession implements FetchCandidate {
     else if (renewals !== null) this.#host.wake();
   }
 
-  /** Ends the session with its connection, and loses all locks. */
+  /** Ends the session with its connection. */
   reset(cause: Error): void {
     this.#connection?.close();
     this.#connection = null;
@@ -159,13 +201,13 @@ export class LeaderSession implements FetchCandidate {
     for (const partition of this.partitions) {
       partition.problem = cause;
       partition.retryAtMs = retryAtMs;
-      if (partition.size > 0) partition.end(partition.all(), lockLost(cause));
+      if (partition.size > 0) partition.doubt(partition.all(), lockLost(cause));
     }
   }
 
   #forgetSession(): void {
     this.#epoch = openingEpoch;
-    this.hadRecords = false;
+    this.hadRecords = this.#hasNews = false;
     for (const partition of this.partitions) partition.isInSession = false;
   }
 
@@ -196,6 +238,37 @@ export class LeaderSession implements FetchCandidate {
     await this.#connection!.request(apis.ShareAcknowledge, body, { versions });
   }
 
+  async #reclaim(partitions: readonly PartitionLocks[]): Promise<void> {
+    const earliestMs = this.#nowMs;
+    const claimed = new Map(
+      partitions.map((one) => [one, [...one.doubts.keys()].sort((a, b) => a.firstOffset - b.firstOffset)]),
+    );
+    const topics = byTopic(partitions, (one) => ({
+      partitionIndex: one.partition,
+      claims: claimed
+        .get(one)!
+        .map(({ firstOffset, lastOffset, grant }) => ({ firstOffset, lastOffset, ...grant! })),
+    }));
+    for (const one of partitions) one.isInSession = true;
+    const body = { ...this.#nextRequest(new Map()), topics, maxRecords: 0 };
+    const response = await this.#connection!.request(apis.ShareFetch, body, { versions });
+    const rows = this.#rowsOf(response);
+    this.#hasExtensions = response.hasExtensions;
+    for (const [partition, locks] of claimed) {
+      const { errorCode = ErrorCode.NONE, errorMessage = null, reclaimed = [] } = rows.get(partition) ?? {};
+      if (errorCode !== ErrorCode.NONE && this.#partitionFailed(partition, errorCode, errorMessage).retriable)
+        continue;
+      for (const lock of locks)
+        if (reclaimed.some((range) => overlap(range, lock)))
+          partition.reclaimed(lock, { earliestMs, latestMs: this.#nowMs });
+      const asked = new Set(locks);
+      partition.giveUp((lock) => asked.has(lock));
+      if (errorCode === ErrorCode.NONE) partition.problem = null;
+      this.#backoff.reset();
+      if (locks.some((lock) => lock.isOpen && lock.details !== null)) this.renewSoon();
+    }
+  }
+
   async #fetch({ maxRecords, maxWaitMs }: FetchGrant): Promise<void> {
     const { fetchBytes, requestTimeoutMs } = this.#host.settings;
     const sentMs = this.#nowMs;
@@ -216,7 +289,9 @@ export class LeaderSession implements FetchCandidate {
       forgottenTopicsData: byTopic(forgotten, ({ partition }) => partition),
     };
     const options = { versions, timeoutMs: requestTimeoutMs + maxWaitMs };
-    const rows = this.#rowsOf(await this.#connection!.request(apis.ShareFetch, body, options));
+    const response = await this.#connection!.request(apis.ShareFetch, body, options);
+    const rows = this.#rowsOf(response);
+    this.#hasExtensions = response.hasExtensions;
     const latestMs = this.#nowMs;
     // Records end a fetch's wait at once, so any time beyond the wait may have passed after they were locked.
     const start = { earliestMs: Math.min(latestMs, sentMs + maxWaitMs), latestMs };
@@ -228,8 +303,17 @@ export class LeaderSession implements FetchCandidate {
       this.#acknowledged(partition, locks, null, row?.acknowledgeErrorCode, row?.acknowledgeErrorMessage);
     }
     for (const [partition, row] of rows) {
+      if (row.deletedRecords > 0) {
+        const text =
+          "jobs were deleted before they were finished; raise the topic's retention, or add workers";
+        const facts = { topic: partition.topic, partition: partition.partition, records: row.deletedRecords };
+        this.#host.env.log.warn({ group: this.#host.settings.groupId, ...facts }, text);
+      }
       if (row.errorCode !== ErrorCode.NONE) this.#partitionFailed(partition, row.errorCode, row.errorMessage);
-      else if (row.acquiredRecords.length > 0) this.#acquire(partition, row, start);
+      else if (row.acquiredRecords.length > 0) {
+        this.#host.fairShare = response.fairShare;
+        this.#acquire(partition, row, start);
+      }
     }
     if (this.partitions.every((one) => one.problem === null || !one.isAssigned)) this.#backoff.reset();
   }
@@ -245,16 +329,19 @@ export class LeaderSession implements FetchCandidate {
       this.#host.fail(new BrokerError("CORRUPT_MESSAGE", `${action}: ${asError(error).message}`));
     }
     this.hadRecords = true;
-    const records = partition.acquire(ranges, read, start, () => this.#expired());
+    const { stateEpoch, logEpoch, failingRecords } = row;
+    const grant = this.#hasExtensions ? { stateEpoch, logEpoch, failingRecords } : null;
+    const records = partition.acquire(ranges, read, { start, grant }, () => this.#expired());
     if (records.length > 0) this.#host.acquired(partition, records);
   }
 
   /** Renewals travel alone, so that a refused one cannot undo an accept. */
   async #acknowledge(sent: Sent, isRenewAck: boolean): Promise<void> {
     const earliestMs = this.#nowMs;
-    const body = { ...this.#nextRequest(sent), isRenewAck };
+    const busyMs = isRenewAck && this.#hasExtensions ? this.#host.busyMs : 0;
+    const body = { ...this.#nextRequest(sent), isRenewAck, busyMs };
     const rows = this.#rowsOf(await this.#connection!.request(apis.ShareAcknowledge, body, { versions }));
-    const renewal = isRenewAck ? { earliestMs, latestMs: this.#nowMs } : null;
+    const renewal = isRenewAck ? { earliestMs, latestMs: this.#nowMs + busyMs } : null;
     for (const [partition, locks] of sent) {
       const row = rows.get(partition);
       this.#acknowledged(partition, locks, renewal, row?.errorCode, row?.errorMessage);
@@ -263,19 +350,26 @@ export class LeaderSession implements FetchCandidate {
 
   #acknowledged(
     partition: PartitionLocks,
-    locks: readonly Lock[],
+    sent: readonly Lock[],
     renewal: LockStart | null,
     code: number = ErrorCode.UNKNOWN_SERVER_ERROR,
     message: string | null = "the response omits the partition",
   ): void {
+    const locks = sent.filter(({ owner }) => owner === partition);
     if (code === ErrorCode.NONE) {
       partition.problem = null;
-      if (renewal === null) partition.end(locks, null);
-      else for (const lock of locks) lock.start = renewal;
+      if (renewal !== null) for (const lock of locks) lock.start = renewal;
+      else {
+        partition.end(locks, null);
+        // The others have moved to a new leader meanwhile.
+        if (locks.length < sent.length) for (const lock of sent) lock.owner.end([lock], null);
+      }
       return;
     }
-    if (code === ErrorCode.INVALID_RECORD_STATE) partition.loseOldest(locks, this.#expired());
-    else {
+    if (code === ErrorCode.INVALID_RECORD_STATE) {
+      if (locks.every(({ grant }) => grant !== null)) partition.doubt(locks, this.#expired());
+      else partition.loseOldest(locks, this.#expired());
+    } else {
       const error = this.#partitionFailed(partition, code, message);
       const isOver = ({ start }: Lock): boolean => this.#nowMs >= start.latestMs + this.#lockMs;
       partition.end(error.retriable ? locks.filter(isOver) : locks, lockLost(error));
@@ -290,10 +384,9 @@ export class LeaderSession implements FetchCandidate {
     const error = brokerError(action, code, denial ?? message);
     partition.problem = error;
     partition.retryAtMs = this.#nowMs + this.#backoff.nextMs();
-    if (goneCodes.includes(code)) {
-      partition.end(partition.all(), lockLost(error));
-      this.#host.cluster.requestRefresh();
-    }
+    if (goneCodes.includes(code)) partition.end(partition.all(), lockLost(error));
+    if (movedCodes.includes(code)) partition.doubt(partition.all(), lockLost(error));
+    if (goneCodes.includes(code) || movedCodes.includes(code)) this.#host.cluster.requestRefresh();
     if (isFatal(error)) this.#host.fail(error);
     return error;
   }
@@ -306,7 +399,14 @@ export class LeaderSession implements FetchCandidate {
       partitionIndex: one.partition,
       acknowledgementBatches: acknowledgementBatchesOf(sent.get(one)!),
     }));
-    return { groupId: settings.groupId, memberId, shareSessionEpoch, topics, handsBack };
+    return {
+      groupId: settings.groupId,
+      memberId,
+      shareSessionEpoch,
+      topics,
+      handsBack,
+      wantsExtensions: true,
+    };
   }
 
   /** Throws the error of the whole response. */
@@ -337,17 +437,23 @@ export class LeaderSession implements FetchCandidate {
     return this.partitions.filter((one) => one.hasUnsent && nowMs >= one.retryAtMs);
   }
 
+  #withDoubts(nowMs: number): PartitionLocks[] {
+    return this.partitions.filter((one) => one.doubts.size > 0 && nowMs >= one.retryAtMs);
+  }
+
   #takeUnsent(partitions: readonly PartitionLocks[]): Sent {
     return new Map(partitions.map((one) => [one, one.takeUnsent()]));
   }
 
   #dueRenewals(): Sent {
     const nowMs = this.#nowMs;
-    const open = this.partitions.flatMap((one) => (nowMs >= one.retryAtMs ? one.open() : []));
-    const due = open.filter(
-      ({ start }) => nowMs >= start.earliestMs + Math.min(this.#lockMs / 2, renewalMsMax),
+    const open = this.partitions.flatMap((one) =>
+      nowMs >= one.retryAtMs && one.doubts.size === 0 ? one.open() : [],
     );
-    return Map.groupBy(due, ({ owner }) => owner);
+    const intervalMs = Math.min(this.#lockMs / 2, this.#hasExtensions ? reclaimableRenewalMs : renewalMsMax);
+    const due = open.filter(({ start }) => nowMs >= start.earliestMs + intervalMs);
+    const renewsAll = this.#hasNews || (this.#hasExtensions && due.length > 0);
+    return Map.groupBy(renewsAll ? open : due, ({ owner }) => owner);
   }
 
   #expired(): Error {

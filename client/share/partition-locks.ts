@@ -1,5 +1,6 @@
 // core: the locks that a member holds in one partition, at one leader. Each lock ends exactly once: its
-// acknowledgement is confirmed, or it is lost. Both are reported.
+// acknowledgement is confirmed, or it is lost. Both are reported. After a lost connection or a change of leader,
+// a lock that can be reclaimed is in doubt instead: its job keeps running until the leader has decided.
 import type { Uuid } from "../../base/uuid.ts";
 import type { ReadRecord } from "../../proto/batch/read.ts";
 import { acknowledgeType } from "../../proto/share.ts";
@@ -26,18 +27,51 @@ export interface LockStart {
   readonly latestMs: number;
 }
 
+/** What Ottla tells about a delivery from metadata.version 8 on. Such records can be delayed and reclaimed. */
+export interface Grant {
+  readonly stateEpoch: number;
+  readonly logEpoch: number;
+  /** How many different records of the partition had failed since one last succeeded. */
+  readonly failingRecords: number;
+}
+
+/** The tagged fields of an acknowledgement (proto/kafka/apis/share.ts). */
+export interface OutcomeDetails {
+  readonly delayMs?: number;
+  readonly failures?: number;
+  readonly sparedSinceMs?: number;
+  readonly isFailure?: boolean;
+  readonly isExcused?: boolean;
+}
+
+interface Delivery {
+  readonly start: LockStart;
+  readonly grant: Grant | null;
+}
+
+interface AcquiredRange extends OffsetRange {
+  readonly deliveryCount: number;
+  readonly failures: number;
+  readonly sparedSinceMs: number;
+}
+
 /** Of one record, or of a range of offsets without records. */
 export class Lock implements OffsetRange {
-  readonly owner: PartitionLocks;
+  /** It changes with the leader. */
+  owner: PartitionLocks;
   readonly firstOffset: number;
   readonly lastOffset: number;
   start: LockStart;
+  readonly grant: Grant | null;
   outcome: Outcome | null = null;
+  /** Sent with the outcome, and until then with renewals. */
+  details: OutcomeDetails | null = null;
   isEnded = false;
   /** Gets null if the outcome was confirmed. */
   onEnd: ((problem: Error | null) => void) | null = null;
 
-  constructor(owner: PartitionLocks, firstOffset: number, lastOffset: number, start: LockStart) {
+  constructor(owner: PartitionLocks, firstOffset: number, lastOffset: number, { start, grant }: Delivery) {
+    this.grant = grant;
     this.owner = owner;
     this.firstOffset = firstOffset;
     this.lastOffset = lastOffset;
@@ -50,9 +84,10 @@ export class Lock implements OffsetRange {
   }
 
   /** Does nothing unless the lock is open. */
-  settle(outcome: Outcome): void {
+  settle(outcome: Outcome, details: OutcomeDetails | null = null): void {
     if (!this.isOpen) return;
     this.outcome = outcome;
+    this.details = details;
     this.owner.enqueue(this);
   }
 }
@@ -60,13 +95,18 @@ export class Lock implements OffsetRange {
 export class HeldRecord extends Lock {
   raw: ReadRecord;
   readonly deliveryCount: number;
+  /** What earlier deliveries have passed on. */
+  readonly failures: number;
+  readonly sparedSinceMs: number;
   /** Decodes it. Null until its schemas are loaded. */
   definition: AnyTopic | null = null;
 
-  constructor(owner: PartitionLocks, raw: ReadRecord, deliveryCount: number, start: LockStart) {
-    super(owner, raw.offset, raw.offset, start);
+  constructor(owner: PartitionLocks, raw: ReadRecord, range: AcquiredRange, delivery: Delivery) {
+    super(owner, raw.offset, raw.offset, delivery);
     this.raw = raw;
-    this.deliveryCount = deliveryCount;
+    this.deliveryCount = range.deliveryCount;
+    this.failures = range.failures;
+    this.sparedSinceMs = range.sparedSinceMs;
   }
 
   /** For messages. */
@@ -89,6 +129,8 @@ export class PartitionLocks implements SharePartition {
   problem: Error | null = null;
   retryAtMs = 0;
   highestOffset = -1;
+  /** Locks to reclaim, each with the error that ends it if that fails. */
+  readonly doubts = new Map<Lock, Error>();
   readonly #observer: LockObserver;
   readonly #locks = new Map<number, Lock>();
   #unsent: Lock[] = [];
@@ -109,7 +151,7 @@ export class PartitionLocks implements SharePartition {
   }
 
   isFetchable(nowMs: number): boolean {
-    return this.isAssigned && this.waits === 0 && nowMs >= this.retryAtMs;
+    return this.isAssigned && this.waits === 0 && this.doubts.size === 0 && nowMs >= this.retryAtMs;
   }
 
   all(): Lock[] {
@@ -122,9 +164,9 @@ export class PartitionLocks implements SharePartition {
 
   /** Takes the locks of a response. Offsets without a record are acknowledged without the application. */
   acquire(
-    ranges: readonly (OffsetRange & { readonly deliveryCount: number })[],
+    ranges: readonly AcquiredRange[],
     { records, end }: { readonly records: readonly ReadRecord[]; readonly end: number },
-    start: LockStart,
+    delivery: Delivery,
     expired: () => Error,
   ): HeldRecord[] {
     // What the broker delivers again was no longer ours.
@@ -134,13 +176,14 @@ export class PartitionLocks implements SharePartition {
     }
     const held: HeldRecord[] = [];
     const skip = (first: number, last: number, outcome: Outcome): void => {
-      if (first <= last) this.#add(new Lock(this, first, last, start)).settle(outcome);
+      if (first <= last) this.#add(new Lock(this, first, last, delivery)).settle(outcome);
     };
-    for (const { firstOffset, lastOffset, deliveryCount } of ranges) {
+    for (const range of ranges) {
+      const { firstOffset, lastOffset } = range;
       let next = firstOffset;
       for (let raw = records[held.length]; raw && raw.offset <= lastOffset; raw = records[held.length]) {
         skip(next, raw.offset - 1, "gap");
-        held.push(this.#add(new HeldRecord(this, raw, deliveryCount, start)));
+        held.push(this.#add(new HeldRecord(this, raw, range, delivery)));
         next = raw.offset + 1;
       }
       skip(next, Math.min(lastOffset, end - 1), "gap");
@@ -157,12 +200,54 @@ export class PartitionLocks implements SharePartition {
   }
 
   enqueue(lock: Lock): void {
-    this.#unsent.push(lock);
+    if (!this.doubts.has(lock)) this.#unsent.push(lock);
     this.#observer.wake();
   }
 
   takeUnsent(): Lock[] {
-    return this.#unsent.splice(0);
+    return this.#unsent.splice(0).filter(({ isEnded }) => !isEnded);
+  }
+
+  /** Ends the locks that cannot be reclaimed. */
+  doubt(locks: readonly Lock[], problem: Error): void {
+    for (const lock of locks) if (lock.grant !== null && !lock.isEnded) this.doubts.set(lock, problem);
+    this.#unsent = this.#unsent.filter((lock) => !this.doubts.has(lock));
+    this.end(
+      locks.filter(({ grant }) => grant === null),
+      problem,
+    );
+  }
+
+  /** Ends the locks in doubt that `matches` selects. */
+  giveUp(matches: (lock: Lock) => boolean): void {
+    const lost = [...this.doubts].filter(([lock]) => matches(lock));
+    for (const [problem, some] of Map.groupBy(lost, ([, one]) => one))
+      this.end(
+        some.map(([lock]) => lock),
+        problem,
+      );
+  }
+
+  reclaimed(lock: Lock, start: LockStart): void {
+    if (!this.doubts.delete(lock)) return;
+    lock.start = start;
+    if (lock.outcome !== null) this.enqueue(lock);
+  }
+
+  /** Passes the locks on to the same partition at its new leader. */
+  moveTo(next: PartitionLocks, problem: Error): void {
+    const moved = this.all().filter(
+      ({ grant, firstOffset }) => grant !== null && !next.#locks.has(firstOffset),
+    );
+    for (const lock of moved) {
+      this.#locks.delete(lock.firstOffset);
+      this.doubts.delete(lock);
+      next.#add(lock).owner = next;
+      next.highestOffset = Math.max(next.highestOffset, lock.lastOffset);
+    }
+    this.#unsent = this.#unsent.filter(({ owner }) => owner === this);
+    next.doubt(moved, problem);
+    this.end(this.open(), problem);
   }
 
   /**
@@ -181,6 +266,7 @@ export class PartitionLocks implements SharePartition {
     for (const lock of ended) {
       lock.isEnded = true;
       this.#locks.delete(lock.firstOffset);
+      this.doubts.delete(lock);
     }
     if (problem !== null) this.#unsent = this.#unsent.filter(({ isEnded }) => !isEnded);
     this.#observer.ended(this, ended, problem);
@@ -188,11 +274,11 @@ export class PartitionLocks implements SharePartition {
   }
 }
 
-function overlap(one: OffsetRange, other: OffsetRange): boolean {
+export function overlap(one: OffsetRange, other: OffsetRange): boolean {
   return one.firstOffset <= other.lastOffset && other.firstOffset <= one.lastOffset;
 }
 
-interface AcknowledgementBatch {
+interface AcknowledgementBatch extends OutcomeDetails {
   firstOffset: number;
   lastOffset: number;
   acknowledgeTypes: number[];
@@ -202,12 +288,14 @@ interface AcknowledgementBatch {
 export function acknowledgementBatchesOf(locks: readonly Lock[]): AcknowledgementBatch[] {
   const batches: AcknowledgementBatch[] = [];
   const sorted = locks.toSorted((one, other) => one.firstOffset - other.firstOffset);
-  for (const { firstOffset, lastOffset, outcome } of sorted) {
+  let lastDetails: OutcomeDetails | null = null;
+  for (const { firstOffset, lastOffset, outcome, details } of sorted) {
     const type = acknowledgeType[outcome ?? "renew"];
     const last = batches.at(-1);
-    if (last?.lastOffset === firstOffset - 1 && last.acknowledgeTypes[0] === type)
+    if (last?.lastOffset === firstOffset - 1 && last.acknowledgeTypes[0] === type && details === lastDetails)
       last.lastOffset = lastOffset;
-    else batches.push({ firstOffset, lastOffset, acknowledgeTypes: [type] });
+    else batches.push({ firstOffset, lastOffset, acknowledgeTypes: [type], ...details });
+    lastDetails = details;
   }
   return batches;
 }

@@ -9,6 +9,8 @@ interface ReadingState {
   readonly failure: Error | null;
   /** Why a failed record cannot be written to its next topic. */
   readonly refusal: string | undefined;
+  /** How many jobs wait for a retry in the worker, if that keeps it from taking more. */
+  readonly retriesAtLimit: number;
   /** The record that has been in a handler or loop the longest. */
   readonly oldest: { readonly place: string; readonly startedMs: number } | undefined;
 }
@@ -28,7 +30,7 @@ export class ShareCheck implements HealthCheck {
 
   findings(stalledAfterMs = Number.POSITIVE_INFINITY): Finding[] {
     const { membership, settings, cluster, env } = this.#fetcher;
-    const { failure, refusal, oldest } = this.#state();
+    const { failure, refusal, oldest, retriesAtLimit } = this.#state();
     if (membership === null) return failure === null ? [] : [unlogged("STOPPED", failure.message)];
     const found: Finding[] = [];
     const add = (code: Finding["code"], message: string, more: Partial<Finding> = {}): void =>
@@ -48,7 +50,11 @@ export class ShareCheck implements HealthCheck {
     if (unfetched !== null) add("FETCH_STALLED", `${unfetched}; retrying`);
     if (refusal !== undefined)
       add("DELIVERY_STALLED", `${refusal}; it stays locked, and the write is retried`, { checks: 1 });
-    const blocker = this.#windowBlocker();
+    const blocker =
+      retriesAtLimit === 0
+        ? this.#windowBlocker()
+        : `${retriesAtLimit} jobs wait for a retry in this worker, which takes no more until they are finished; ` +
+          "use retryTopics, or let them wait at the broker, which needs Ottla with metadata.version 8";
     if (oldest !== undefined && env.clock.monotonicMs() - oldest.startedMs >= stalledAfterMs)
       found.push(unlogged("PROCESSING_STALLED", `${oldest.place} has taken more than ${stalledAfterMs} ms`));
     else if (blocker !== null) add("PROCESSING_STALLED", blocker, { isHarmless: true });

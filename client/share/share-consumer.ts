@@ -58,7 +58,7 @@ export class ShareConsumerClient<T extends AnyTopic = RawTopic>
       const [loan] = this.#lent.loans;
       const [refusal] = this.#runner?.failures.refusals.values() ?? [];
       const oldest = loan ?? (call && { place: call.job.held.place, startedMs: call.startedMs });
-      return { failure: this.#failure, refusal, oldest };
+      return { failure: this.#failure, refusal, oldest, retriesAtLimit: this.#runner?.retriesAtLimit ?? 0 };
     });
     this.#fetcher.cluster.health.checks.add(check);
     const stop = (): void => this.#close(null, loopGraceMs.signalled);
@@ -84,9 +84,9 @@ export class ShareConsumerClient<T extends AnyTopic = RawTopic>
   /**
    * Joins the group and calls `eachRecord` for each record, at least once and in no particular order.
    * Returning accepts the record. By default, a record whose handler throws is tried five times and then
-   * written to the topic `NAME-dlq`, which is created at the start. A record that nears the group's
-   * `share.delivery.count.limit`, usually by crashing its workers, also goes there, unless `onError` ends
-   * with `skip()`.
+   * written to the topic `NAME-dlq`, which is created at the start; see `onError` for outages. A record that
+   * nears the group's `share.delivery.count.limit`, usually by crashing its workers, also goes there, unless
+   * `onError` ends with `skip()`.
    *
    * Resolves when the consumer is closed or `signal` is aborted. Rejects with a `HandlerError` if `onError`
    * stops the run, or with any error that `records` throws.

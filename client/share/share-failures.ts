@@ -1,20 +1,26 @@
 // shell: connects a share consumer's run to the failure handling of `consumer.run`. Ending a run can cost its
 // records a delivery, so a write that a topic refuses is retried here while the record stays locked.
 import { BrokerError } from "../../proto/errors.ts";
-import { ClientError } from "../errors.ts";
+import { asError, ClientError } from "../errors.ts";
 import { type ClientEvent, emitEvent } from "../events.ts";
 import { FailedRecordWriter, FailureHandler, type FailureOutcome } from "../run/failed-records.ts";
 import { deadLetter, type FailureChain } from "../run/failure-policy.ts";
 import { FailureTopics } from "../run/retry-topics.ts";
 import { RunClients } from "../run/run-clients.ts";
+import { letterRetention } from "./letter-retention.ts";
+import { OutageWatch } from "./outage-watch.ts";
 import type { ShareFetcher } from "./share-fetcher.ts";
 import type { ShareJob } from "./share-job.ts";
 import type { Subscription } from "./share-membership.ts";
-import type { ShareRunSettings } from "./share-options.ts";
+import { defaultPolicy, type ShareRunSettings } from "./share-options.ts";
 
 type Policy = Pick<ShareRunSettings<never>, "onError" | "shouldRetry">;
 
+const warningIntervalMs = 60_000;
+
 export class ShareFailures {
+  /** Null unless the policy is the default one. */
+  readonly outage: OutageWatch | null;
   readonly topics: FailureTopics;
   readonly subscription: Subscription;
   /** False if the policy ends with `skip`, so that the application accepts the loss of failed records. */
@@ -25,10 +31,12 @@ export class ShareFailures {
   readonly #clients: RunClients;
   readonly #handler: FailureHandler;
   readonly #lastResort: FailureHandler;
+  #warnedMs = Number.NEGATIVE_INFINITY;
 
   /** Throws ClientError INVALID_OPTION if the policy gives its topics invalid names. */
   constructor(fetcher: ShareFetcher, policy: Policy, names: readonly string[]) {
     this.#fetcher = fetcher;
+    this.outage = policy.onError === defaultPolicy ? new OutageWatch() : null;
     this.#clients = new RunClients(fetcher.env, fetcher.settings);
     const { topics, writer } = this.#writerFor(policy.onError);
     const last = policy.onError.stages.at(-1);
@@ -58,9 +66,21 @@ export class ShareFailures {
     signal: AbortSignal,
     handler = this.#handler,
   ): Promise<FailureOutcome> {
-    const outcome = await handler.handle(job, error, { isSingle: true, signal });
+    const spare = handler === this.#handler ? () => this.#spare(job, error) : undefined;
+    const outcome = await handler.handle(job, error, { isSingle: true, signal, spare });
     this.refusals.delete(job.held.place);
     return outcome;
+  }
+
+  #spare(job: ShareJob, error: unknown): number | null {
+    const { env, settings } = this.#fetcher;
+    const delayMs = this.outage?.failed(job, env.clock.wallMs(), env.random.float()) ?? null;
+    if (delayMs !== null && env.clock.monotonicMs() - this.#warnedMs >= warningIntervalMs) {
+      this.#warnedMs = env.clock.monotonicMs();
+      const text = "jobs keep failing and none succeeds, so they are delayed without using up their attempts";
+      env.log.warn({ group: settings.groupId, reason: asError(error).message }, text);
+    }
+    return delayMs;
   }
 
   /** Writes a dead letter for a record that the broker is about to drop, even for `stop`. */
@@ -84,10 +104,15 @@ export class ShareFailures {
 
   #writerFor(onError: FailureChain): { topics: FailureTopics; writer: FailedRecordWriter } {
     const { env, settings } = this.#fetcher;
-    const { producer, ensureTopic, makeRoom } = this.#clients;
+    const { producer, makeRoom } = this.#clients;
     const source = { groupId: settings.groupId, pattern: () => null };
     const onEvent = this.#onEvent;
     const topics = new FailureTopics(onError, source);
+    const ensureTopic = (topic: { name: string; like: string }): Promise<{ partitions: number }> =>
+      this.#clients.ensureTopic(topic, async () => {
+        if (topics.find(topic.name).level > 0) return {};
+        return await letterRetention(this.#fetcher, topics.find(topic.like).original, topic.name);
+      });
     // The subscription has all retry topics from the start.
     const runTopics = { ensureTopic, makeRoom, addRetryTopics: () => {} };
     const deps = { env, producer, topics: runTopics, onEvent, source, retriesRefusals: true };

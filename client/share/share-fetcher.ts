@@ -4,6 +4,7 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { randomUuid } from "../../base/uuid.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
+import { busyMsMax } from "../../proto/share.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import { type ConsumerRecord, decodeConsumerRecord } from "../consumer/consumer-record.ts";
 import { asError } from "../errors.ts";
@@ -39,6 +40,9 @@ const tickMs = 100;
 const ticksPerRefresh = 5;
 /** How long a reader that ends waits for brokers, beyond the wait of a fetch. */
 const settleMs = 5_000;
+/** An event loop that stands still for `minMs` is blocked. It is then expected to be again, once per job. */
+const blocking = { minMs: 500, perJobMsMax: 5_000, memoryMs: 60_000 };
+const excused = { isExcused: true };
 const totalNames = { accept: "accepted", release: "released", reject: "rejected" } as const;
 
 export class ShareFetcher implements SessionHost {
@@ -61,6 +65,9 @@ export class ShareFetcher implements SessionHost {
   assignment: readonly TopicPartition[] = [];
   leaderless: readonly TopicPartition[] = [];
   isPaused = false;
+  fairShare = -1;
+  /** By the origin of their records: handlers that were aborted, and have not ended yet. */
+  readonly overruns = new Map<string, Promise<void>>();
   /** Records whose schemas are being loaded. */
   readonly loading = new Set<readonly HeldRecord[]>();
   readonly #schemas: BoundTopics;
@@ -69,6 +76,9 @@ export class ShareFetcher implements SessionHost {
   #needsMetadata = false;
   #isAwake = false;
   #settled: PromiseWithResolvers<void> | null = null;
+  /** Topics that were subscribed. Their leaders matter as long as locks remain. */
+  readonly #formerTopics = new Set<string>();
+  #extendedMs = 0;
   #ticks = 0;
   #tickedMs = 0;
   #stall = { endMs: 0, durationMs: 0 };
@@ -108,7 +118,7 @@ export class ShareFetcher implements SessionHost {
     const { membership } = this;
     this.membership = null;
     this.reassign();
-    for (const topic of membership?.subscription.topics ?? []) this.cluster.untrack(topic);
+    for (const topic of membership?.subscription.topics ?? []) this.#formerTopics.add(topic);
     await Promise.all([membership?.leave(), this.settled()]);
     for (const record of [...this.loading].flat()) record.settle("release");
   }
@@ -126,6 +136,7 @@ export class ShareFetcher implements SessionHost {
     this.#schemas.close();
     this.cluster.close();
     for (const session of this.sessions) session.reset(closedError());
+    for (const partition of this.partitions) partition.giveUp(() => true);
   }
 
   /** Null if `onInvalid` has taken the record. Throws RecordFormatError, or what `onInvalid` throws. */
@@ -143,6 +154,38 @@ export class ShareFetcher implements SessionHost {
     if (this.#isAwake) return;
     this.#isAwake = true;
     this.env.clock.endOfTurn(this.#advance);
+  }
+
+  wakeAt(dueMs: number): void {
+    this.#timer.atLatest(dueMs);
+  }
+
+  /** Tells the brokers whether a crash of this process counts against these records. */
+  excuse(records: readonly HeldRecord[], isExcused: boolean): void {
+    for (const record of records)
+      if (record.isOpen && record.grant) record.details = isExcused ? excused : null;
+    for (const session of this.sessions) if (session.holdsRecords) session.renewSoon();
+    this.wake();
+  }
+
+  /** Whether handlers have kept the event loop from turning, so that nothing is renewed or acknowledged. */
+  isBlocked(nowMs: number): boolean {
+    return nowMs - this.#tickedMs >= blocking.minMs;
+  }
+
+  get busyMs(): number {
+    const blockedMs = this.blockedMs(blocking.memoryMs);
+    if (blockedMs < blocking.minMs) return 0;
+    const others = this.partitions.reduce((sum, { size }) => sum + size, -1);
+    return Math.ceil(Math.min(busyMsMax, Math.max(0, others) * Math.min(blockedMs, blocking.perJobMsMax)));
+  }
+
+  /** To be called between handlers. Those that are ready at the same time all run before the next tick. */
+  keepLocks(nowMs: number): void {
+    if (!this.isBlocked(nowMs) || nowMs - this.#extendedMs < blocking.minMs || !this.config.mayRenew) return;
+    this.#extendedMs = nowMs;
+    const busyMs = Math.max(1, this.busyMs);
+    for (const session of this.sessions) session.extendLocks(busyMs);
   }
 
   readonly #advance = (): void => {
@@ -163,9 +206,10 @@ export class ShareFetcher implements SessionHost {
     const nowMs = this.env.clock.monotonicMs();
     if (nowMs - this.#tickedMs > 3 * tickMs)
       this.#stall = { endMs: nowMs, durationMs: nowMs - this.#tickedMs };
-    this.#tickedMs = nowMs;
     for (const session of this.sessions) session.checkLocks(this.config.mayRenew);
-    if (this.#ticks++ % ticksPerRefresh === 0 && this.membership !== null) {
+    this.keepLocks(nowMs);
+    this.#tickedMs = nowMs;
+    if (this.#ticks++ % ticksPerRefresh === 0) {
       if (this.#needsMetadata || this.sessions.some(({ isOverdue }) => isOverdue))
         this.cluster.requestRefresh();
       else this.cluster.refreshIfOverdue(nowMs);
@@ -174,6 +218,10 @@ export class ShareFetcher implements SessionHost {
     this.wake();
     const isBusy = this.sessions.some(({ isSettled, holdsRecords }) => !isSettled || holdsRecords);
     if (this.membership !== null || isBusy) this.#timer.atLatest(nowMs + tickMs);
+    else {
+      for (const topic of this.#formerTopics) this.cluster.untrack(topic);
+      this.#formerTopics.clear();
+    }
   }
 
   blockedMs(withinMs: number): number {
@@ -192,9 +240,7 @@ export class ShareFetcher implements SessionHost {
     const byLeader = Map.groupBy(assigned, leaderOf);
     this.leaderless = byLeader.get(-1) ?? [];
     this.#needsMetadata ||= this.leaderless.length > 0;
-    for (const id of byLeader.keys())
-      if (id >= 0 && !this.sessions.some(({ brokerId }) => brokerId === id))
-        this.sessions.push(new LeaderSession(this, id));
+    for (const id of byLeader.keys()) if (id >= 0) this.#sessionWith(id);
     for (const session of this.sessions) session.assign(byLeader.get(session.brokerId) ?? []);
     const before = this.assignment;
     const after = assigned.map(({ topic, partition }) => ({ topic, partition }));
@@ -202,11 +248,21 @@ export class ShareFetcher implements SessionHost {
     this.wake();
     // The application's listeners run from here on, and may close the consumer.
     for (const { brokerId, partitions } of this.sessions) {
-      for (const moved of partitions.filter((one) => one.size > 0 && ![-1, brokerId].includes(leaderOf(one))))
-        moved.end(moved.open(), lockLost(new Error(`broker ${leaderOf(moved)} has become the leader`)));
+      for (const moved of partitions.filter(
+        (one) => one.size > 0 && ![-1, brokerId].includes(leaderOf(one)),
+      )) {
+        const problem = lockLost(new Error(`broker ${leaderOf(moved)} has become the leader`));
+        moved.moveTo(this.#sessionWith(leaderOf(moved)).locksOf(moved), problem);
+      }
     }
     this.#announce("partitionsRevoked", withoutPartitions(before, after));
     this.#announce("partitionsAssigned", withoutPartitions(after, before));
+  }
+
+  #sessionWith(id: number): LeaderSession {
+    if (!this.sessions.some(({ brokerId }) => brokerId === id))
+      this.sessions.push(new LeaderSession(this, id));
+    return this.sessions.find(({ brokerId }) => brokerId === id)!;
   }
 
   /** The group assigns by topic id. */

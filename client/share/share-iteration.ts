@@ -1,9 +1,10 @@
 // shell: the lower level of a share consumer: a loop gets records and acknowledges each one itself.
 import { withTimeout } from "../../base/with-timeout.ts";
+import { readDelay } from "../run/failure-policy.ts";
 import { closedError } from "../timers.ts";
 import type { AnyTopic } from "../topics/topic.ts";
 import { WakeSignal } from "../wake-signal.ts";
-import type { HeldRecord, Outcome } from "./partition-locks.ts";
+import type { HeldRecord, Outcome, OutcomeDetails } from "./partition-locks.ts";
 import { processingTimedOut } from "./share-errors.ts";
 import type { ShareFetcher, ShareReader } from "./share-fetcher.ts";
 import type { ShareRecord } from "./share-options.ts";
@@ -29,18 +30,32 @@ export class LentRecords {
     const { place, deliveryCount } = held;
     const controller = new AbortController();
     const confirmed = Promise.withResolvers<boolean>();
-    const settle = (outcome: Outcome): Promise<boolean> => {
+    let isWaiting = false;
+    const settle = (outcome: Outcome, details: OutcomeDetails | null = null): Promise<boolean> => {
+      if (isWaiting) return confirmed.promise;
       timer.cancel();
-      held.settle(outcome);
+      held.settle(outcome, details);
       if (this.loans.delete(loan) && this.loans.size === 0) this.#allReturned?.resolve();
       return confirmed.promise;
     };
+    const release = (delayMs: number): Promise<boolean> => {
+      if (delayMs === 0 || held.grant !== null || !held.isOpen || isWaiting)
+        return settle("release", delayMs === 0 ? null : { delayMs });
+      isWaiting = true;
+      timer.cancel();
+      timer = env.clock.after(delayMs, () => {
+        isWaiting = false;
+        void settle("release");
+      });
+      return confirmed.promise;
+    };
     const takeBack = (reason: Error): void => {
+      isWaiting = false;
       confirmed.resolve(false);
       void settle("release");
       controller.abort(reason);
     };
-    const timer = env.clock.after(settings.processingTimeoutMs, () => {
+    let timer = env.clock.after(settings.processingTimeoutMs, () => {
       const error = processingTimedOut(place, settings.processingTimeoutMs);
       env.log.warn(
         { reason: error.message },
@@ -58,7 +73,7 @@ export class LentRecords {
         return controller.signal;
       },
       accept: () => settle("accept"),
-      release: () => settle("release"),
+      release: (options) => release(readDelay("release", options?.delayMs ?? 0)),
       reject: () => settle("reject"),
     };
   }

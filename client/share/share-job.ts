@@ -13,7 +13,11 @@ export class ShareJob implements FailedJob {
   readonly receivedMs: number;
   readonly bytes: number;
   readonly processed = 0;
-  attempts = 0;
+  attempts: number;
+  /** Its attempts that have failed. Like `sparedSinceMs`, the broker keeps this for the next delivery. */
+  failures: number;
+  sparedSinceMs: number;
+  hasRun = false;
   decodeError: Error | null = null;
   scope: Scope | null = null;
   /** It has been started or has waited for a delay, so it is not merely fetched ahead. */
@@ -26,11 +30,19 @@ export class ShareJob implements FailedJob {
     this.held = held;
     this.partition = { topic: held.owner.topic, partition: held.owner.partition, runTopic };
     this.receivedMs = nowMs;
+    this.attempts = this.failures = held.failures;
+    this.sparedSinceMs = held.sparedSinceMs;
     this.bytes = bytesOf(held.raw);
   }
 
   get records(): readonly HeldRecord[] {
     return [this.held];
+  }
+
+  /** The same for its copies in retry topics. */
+  get originKey(): string {
+    const { topic, partition, offset } = retryStateOf(this, this.held).origin;
+    return `${topic} ${partition} ${offset}`;
   }
 }
 
@@ -41,13 +53,17 @@ export class ShareCall implements ShareContext, CurrentCall {
   readonly deliveryCount: number;
   readonly attempt: number;
   readonly run = noClaims;
-  readonly startedMs: number;
+  startedMs: number;
   /** The handler waits for the consumer to close. */
   isLeaving = false;
   readonly #job: ShareJob;
+  readonly #overruns: Map<string, Promise<void>>;
   #controller: AbortController | null = null;
+  #isRunning = false;
+  #endOverrun: (() => void) | null = null;
 
-  constructor(job: ShareJob, nowMs: number) {
+  constructor(job: ShareJob, nowMs: number, overruns: Map<string, Promise<void>>) {
+    this.#overruns = overruns;
     this.#job = job;
     this.startedMs = nowMs;
     this.deliveryCount = job.held.deliveryCount;
@@ -73,7 +89,25 @@ export class ShareCall implements ShareContext, CurrentCall {
     return this.#controller?.signal.aborted ?? false;
   }
 
+  /** The end of an aborted handler that still runs the same job, if there is one. */
+  get predecessor(): Promise<void> | undefined {
+    return this.#overruns.size === 0 ? undefined : this.#overruns.get(this.#job.originKey);
+  }
+
+  handlerStarted(): void {
+    this.#isRunning = true;
+  }
+
+  handlerEnded(): void {
+    this.#isRunning = false;
+    if (this.#endOverrun === null) return;
+    this.#overruns.delete(this.#job.originKey);
+    this.#endOverrun();
+  }
+
   abort(reason: Error): void {
+    if (this.#isRunning && this.#endOverrun === null)
+      this.#overruns.set(this.#job.originKey, new Promise((resolve) => (this.#endOverrun = resolve)));
     this.#controller ??= new AbortController();
     this.#controller.abort(reason);
   }

@@ -114,7 +114,7 @@ export class ShareMembership {
         `broker ${id} has a preview of share groups that cannot renew locks`,
       );
     try {
-      await config.prepare(this.subscription.hasRetryTopics);
+      await config.prepare(this.subscription);
     } catch (error) {
       if (!hasBrokerCode(error, "UNSUPPORTED_VERSION")) throw error;
       throw unsupported(settings.groupId, "the cluster has not enabled share groups");

@@ -68,11 +68,15 @@ export type ShareConsumerOptions<T extends AnyTopic> = Pick<ShareSettings, Requi
 
 export interface ShareContext {
   /**
-   * How many times the broker has delivered the record, from 1. Retries within a worker do not count. Nor
-   * does a delivery that was ended by a failover or, on Ottla, by `close`, so 1 is no proof of a first run.
+   * How many times the broker has delivered the record, from 1. Retries do not count. Nor does a delivery
+   * that was ended by a failover or, on Ottla, by `close`, so 1 is no proof of a first run. A retry that waits
+   * at the broker starts from 1 again.
    */
   readonly deliveryCount: number;
-  /** 1 for the handler's first call in this delivery. Attempts before a retry topic count too. */
+  /**
+   * 1 plus the attempts that have failed, in any worker on Ottla, and in this delivery on Apache Kafka. Attempts
+   * before a retry topic count too; those that `retryAfter` or an outage ended do not.
+   */
   readonly attempt: number;
   /** Where the record was first read: for a record from a retry topic, that is in the original topic. */
   readonly origin: RecordOrigin;
@@ -93,8 +97,10 @@ export interface ShareRunOptions<R> {
    */
   readonly concurrency?: number | undefined;
   /**
-   * What happens to a record whose handler failed. `retry` keeps its lock, `retryTopics` and `deadLetter`
-   * accept it once its copy is written, `skip` rejects it, and `stop` releases it and ends the run.
+   * What happens to a record whose handler failed. `retry` lets it wait, on Ottla at the broker. `retryTopics`
+   * and `deadLetter` accept it once its copy is written, `skip` rejects it, and `stop` releases it and ends the
+   * run. Without this option on Ottla, failures use no attempts for up to an hour while five or more different
+   * jobs fail and none succeeds.
    * @default retry({ attempts: 5, retryBackoffMs: 500 }).orElse(deadLetter())
    */
   readonly onError?: FailureChain | undefined;
@@ -102,7 +108,7 @@ export interface ShareRunOptions<R> {
    * Once this many jobs in a row wait for `retry`, the worker suspects an outage. Until one succeeds, they
    * count towards `concurrency`, apart from one new job per second. This keeps the queue from turning into
    * dead letters, but a long series of bad jobs then delays the good ones behind it. 0 turns it off.
-   * @default 10
+   * @default 10, but 0 on Ottla without `onError`
    */
   readonly slowDownAfter?: number | undefined;
   /** Return false for an error that retrying cannot fix. The record then skips `retry` and `retryTopics`. */
@@ -125,7 +131,7 @@ export interface ShareRunOptions<R> {
 export interface ShareRunSettings<R> extends Pick<ShareRunOptions<R>, "eachRecord"> {
   readonly concurrency: number;
   readonly onError: FailureChain;
-  readonly slowDownAfter: number;
+  readonly slowDownAfter: number | null;
   readonly shouldRetry: ((error: unknown) => boolean) | null;
   readonly signal: AbortSignal | null;
   readonly graceMs: number;
@@ -154,8 +160,11 @@ export type ShareRecord<R> = R & {
   readonly signal: AbortSignal;
   /** The record is processed. */
   accept(): Promise<boolean>;
-  /** Delivers it again at once. After `share.delivery.count.limit` deliveries, the broker drops it. */
-  release(): Promise<boolean>;
+  /**
+   * Delivers it again, at once or after `delayMs`. After `share.delivery.count.limit` deliveries, the broker
+   * drops it. Apache Kafka cannot delay records, so there the consumer waits before it releases.
+   */
+  release(options?: { readonly delayMs?: number | undefined }): Promise<boolean>;
   /** The record cannot be processed, and is not delivered again. */
   reject(): Promise<boolean>;
 };
@@ -172,7 +181,7 @@ export interface ShareCounts {
   readonly rejected: number;
   /** The lock was lost, or the acknowledgement failed. */
   readonly lost: number;
-  /** Failed attempts that led to a retry, in this worker or through a retry topic. */
+  /** Calls that led to a retry, after a delay or through a retry topic. */
   readonly retried: number;
   readonly deadLettered: number;
 }
@@ -206,11 +215,12 @@ export function readShareOptions<T extends AnyTopic>(given: ShareConsumerOptions
   return readOptions("new ShareConsumer", rules, given) as ShareSettings<T>;
 }
 
+export const defaultPolicy: FailureChain = retry({ attempts: 5, retryBackoffMs: 500 }).orElse(deadLetter());
+
 export function readShareRunOptions<R>(given: ShareRunOptions<R>): ShareRunSettings<R> {
   const eachRecord = { ...optionalFunction(), defaultValue: undefined };
-  const defaultValue = retry({ attempts: 5, retryBackoffMs: 500 }).orElse(deadLetter());
-  const onError = { ...runRules.onError, defaultValue };
-  const slowDownAfter = whole(0, Number.MAX_SAFE_INTEGER, 10);
+  const onError = { ...runRules.onError, defaultValue: defaultPolicy };
+  const slowDownAfter = { ...whole(0, Number.MAX_SAFE_INTEGER, 0), defaultValue: null };
   const all = {
     eachRecord,
     slowDownAfter,

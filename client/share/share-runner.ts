@@ -1,5 +1,6 @@
 // shell: one call of `ShareConsumer.run`. A job is queued, in a handler, waiting for a delay, or being
 // written to another topic, and its record stays locked throughout. Only handlers count as concurrency.
+// Where the broker can delay records, a job waits here only for a short retry.
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import { sleep, untilAborted, withTimeout } from "../../base/with-timeout.ts";
 import { asError, ClientError } from "../errors.ts";
@@ -12,8 +13,8 @@ import type { HandledRecords } from "../tracing/consumer-tracer.ts";
 import { WakeSignal } from "../wake-signal.ts";
 import { detached } from "./acquired-records.ts";
 import { FailureBrake } from "./failure-brake.ts";
-import { isExhausted, isSuspect, JobQueue } from "./job-queue.ts";
-import type { HeldRecord, Outcome } from "./partition-locks.ts";
+import { isExhausted, isLastRun, isSuspect, JobQueue } from "./job-queue.ts";
+import type { HeldRecord, Outcome, OutcomeDetails } from "./partition-locks.ts";
 import { processingTimedOut } from "./share-errors.ts";
 import { ShareFailures } from "./share-failures.ts";
 import type { ShareFetcher, ShareReader } from "./share-fetcher.ts";
@@ -27,6 +28,12 @@ const waitingJobsMax = 1_000;
 const waitingBytesMax = 32 * 1024 * 1024;
 /** Even a run whose time is up waits this long for the dead letter of a last delivery. */
 const rescueMs = 5_000;
+/** A retry that is due this soon stays in the worker, unless many do. */
+const shortRetryMs = 1_000;
+const defaultSlowDownAfter = 10;
+/** A worker whose jobs are all still running leaves the next ones to the others for a moment. */
+const pacing = { pauseMs: 25, endMs: 250 };
+const deadLettered = { isFailure: true };
 
 export class ShareRunner<R> implements ShareReader {
   readonly handsBack = true;
@@ -53,6 +60,10 @@ export class ShareRunner<R> implements ShareReader {
   /** The last record was a suspect, and so the next ones probably are. They are safer at the broker. */
   #expectsSuspects = false;
   #isTryingSuspect = false;
+  /** The job on its last run. No other starts until that has ended. */
+  #alone: ShareJob | null = null;
+  /** When records last arrived; null if a handler has ended since. */
+  #receivedMs: number | null = null;
   #isStopping = false;
   #failure: Error | null = null;
 
@@ -60,7 +71,7 @@ export class ShareRunner<R> implements ShareReader {
     this.#fetcher = fetcher;
     this.#clock = fetcher.env.clock;
     this.#settings = settings;
-    this.#brake = new FailureBrake(settings.slowDownAfter);
+    this.#brake = new FailureBrake(settings.slowDownAfter ?? defaultSlowDownAfter);
     this.#definitions = new Map(topics.map((topic) => [topic.name, topic]));
     this.failures = new ShareFailures(fetcher, settings, [...this.#definitions.keys()]);
   }
@@ -96,6 +107,12 @@ export class ShareRunner<R> implements ShareReader {
     this.#isStopping = true;
     for (const job of this.#queue.remove(() => true)) this.#finish(job, "release");
     for (const job of this.#delayed) job.step?.abort(reason);
+    // The process may be killed before its grace is over.
+    this.#fetcher.excuse(
+      [...this.#jobs].map(({ held }) => held),
+      true,
+    );
+    this.#progress.wake();
     this.#stopping.resolve();
   }
 
@@ -117,13 +134,34 @@ export class ShareRunner<R> implements ShareReader {
     while (!isReached()) await this.#progress.wait();
   }
 
+  get #isAtLimit(): boolean {
+    if (this.#waitingBytes - this.#undue.bytes >= waitingBytesMax) return true;
+    return this.#jobs.size - this.calls.size - this.#undue.count >= waitingJobsMax;
+  }
+
+  /** How many jobs wait for a retry here, if that keeps the worker from fetching. */
+  get retriesAtLimit(): number {
+    return this.#isAtLimit
+      ? [...this.#delayed].filter(({ held, hasRun }) => hasRun && !held.grant).length
+      : 0;
+  }
+
   demand(): number {
-    if (this.#isStopping || this.#isTryingSuspect) return 0;
-    if (this.#waitingBytes - this.#undue.bytes >= waitingBytesMax) return 0;
-    if (this.#jobs.size - this.calls.size - this.#undue.count >= waitingJobsMax) return 0;
+    if (this.#isStopping || this.#isTryingSuspect || this.#alone !== null || this.#isAtLimit) return 0;
+    const nowMs = this.#clock.monotonicMs();
     const free = this.#queue.demand(this.#settings.concurrency, this.calls.size, this.#canGiveBack);
-    const demand = this.#brake.limit(free, this.#clock.monotonicMs());
+    const demand = this.#paced(this.#brake.limit(free, nowMs), nowMs);
     return this.#expectsSuspects ? Math.min(demand, 1) : demand;
+  }
+
+  /** Spreads a few long jobs over all the workers, instead of leaving them to the quickest. */
+  #paced(demand: number, nowMs: number): number {
+    const { fairShare } = this.#fetcher;
+    const receivedMs = this.#receivedMs;
+    if (receivedMs === null || fairShare < 0 || demand <= fairShare) return demand;
+    if (nowMs >= receivedMs + pacing.pauseMs) return nowMs < receivedMs + pacing.endMs ? fairShare : demand;
+    this.#fetcher.wakeAt(receivedMs + pacing.pauseMs);
+    return 0;
   }
 
   /** Not if the next delivery would already be a dead letter. */
@@ -163,6 +201,7 @@ export class ShareRunner<R> implements ShareReader {
   receive(records: readonly HeldRecord[]): void {
     const nowMs = this.#clock.monotonicMs();
     this.#brake.received(nowMs);
+    this.#receivedMs = nowMs;
     for (const held of records) {
       const job = this.#admit(held, nowMs);
       const { level, delayMs } = job.partition.runTopic;
@@ -179,6 +218,8 @@ export class ShareRunner<R> implements ShareReader {
     for (const call of this.calls) {
       if (nowMs - call.startedMs < processingTimeoutMs) break;
       const error = processingTimedOut(call.job.held.place, processingTimeoutMs);
+      const text = "a job has timed out; this worker does not start it again until its handler has ended";
+      this.#fetcher.env.log.warn({ group: this.#fetcher.settings.groupId, reason: error.message }, text);
       this.#callEnded(call, { error });
       call.abort(error);
     }
@@ -186,6 +227,7 @@ export class ShareRunner<R> implements ShareReader {
       held.isEnded ||
       (this.#canGiveBack && held.deliveryCount === 1 && !isBegun && nowMs - receivedMs >= giveBackAfterMs);
     for (const job of this.#queue.remove(isSurplus)) this.#finish(job, "release");
+    if (this.#alone !== null) this.#progress.wake();
     this.#startJobs();
   }
 
@@ -197,29 +239,41 @@ export class ShareRunner<R> implements ShareReader {
     return job;
   }
 
-  #finish(job: ShareJob, outcome: Outcome): void {
+  #finish(job: ShareJob, outcome: Outcome, details: OutcomeDetails | null = null): void {
     if (!this.#jobs.delete(job)) return;
     this.#waitingBytes -= job.bytes;
-    this.#brake.finished(job);
+    this.#brake.finished(job, details?.delayMs ? this.#clock.monotonicMs() + details.delayMs : null);
+    if (job === this.#alone) this.#alone = null;
     job.step = null;
-    job.held.settle(outcome);
+    const { held, failures, sparedSinceMs } = job;
+    held.settle(
+      outcome,
+      outcome === "release" && job.hasRun ? { ...details, failures, sparedSinceMs } : details,
+    );
     this.#fetcher.wake();
     this.#progress.wake();
   }
 
-  #isSuspect({ held, attempts }: ShareJob): boolean {
-    return attempts === 0 && isSuspect(held.deliveryCount, this.#fetcher.config.deliveryLimit);
+  #isSuspect({ held, hasRun }: ShareJob): boolean {
+    return !hasRun && isSuspect(held.deliveryCount, this.#fetcher.config.deliveryLimit);
+  }
+
+  #isLastRun({ held }: ShareJob): boolean {
+    return held.grant !== null && isLastRun(held.deliveryCount, this.#fetcher.config.deliveryLimit);
   }
 
   #enqueue(job: ShareJob): void {
-    if (this.#isStopping || job.held.isEnded) this.#finish(job, "release");
+    if (this.#isStopping || job.held.isEnded || this.#alone !== null) this.#finish(job, "release");
+    else if (this.#isLastRun(job)) void this.#runAlone(job);
     else this.#queue.add(job, this.#isSuspect(job));
   }
 
   get #canStart(): boolean {
     // A handler could crash the process before a last delivery is safe. A refused write can take forever.
     if (this.#rescues.size > 0 && this.failures.refusals.size === 0) return false;
-    return this.calls.size < this.#settings.concurrency && !this.#fetcher.isPaused;
+    if (this.calls.size >= this.#settings.concurrency || this.#fetcher.isPaused) return false;
+    // The next tick continues, so that locks are renewed between handlers that block the thread.
+    return !this.#fetcher.isBlocked(this.#clock.monotonicMs());
   }
 
   #startJobs(): void {
@@ -247,6 +301,22 @@ export class ShareRunner<R> implements ShareReader {
     this.#fetcher.wake();
   }
 
+  /** A crash during this run makes the job a dead letter, so no other job may cause it. */
+  async #runAlone(job: ShareJob): Promise<void> {
+    const fetcher = this.#fetcher;
+    const isCalledOff = (): boolean => this.#isStopping || job.held.isEnded;
+    this.#alone = job;
+    for (const other of this.#queue.remove(() => true)) this.#finish(other, "release");
+    if (this.calls.size > 0 || !this.#canStart) {
+      fetcher.excuse([job.held], true);
+      await this.#until(() => isCalledOff() || (this.calls.size === 0 && this.#canStart));
+      if (!isCalledOff()) fetcher.excuse([job.held], false);
+    }
+    await fetcher.settled(fetcher.settings.maxWaitMs + giveBackAfterMs);
+    if (isCalledOff() || fetcher.isPaused) this.#finish(job, "release");
+    else void this.#call(job);
+  }
+
   /** Never rejects. */
   async #call(job: ShareJob): Promise<void> {
     if (job.held.isEnded) return this.#finish(job, "release");
@@ -255,20 +325,35 @@ export class ShareRunner<R> implements ShareReader {
     const record = this.#decode(job);
     if (record === null) return;
     job.attempts++;
-    const call = new ShareCall(job, this.#clock.monotonicMs());
+    job.hasRun = true;
+    const call = new ShareCall(job, this.#clock.monotonicMs(), this.#fetcher.overruns);
     job.step = call;
     this.calls.add(call);
     this.#waitingBytes -= job.bytes;
     const handler = (): unknown => withCall(call, () => this.#settings.eachRecord(record as R, call));
     let failure: { error: unknown } | null = null;
     try {
+      if (call.predecessor !== undefined) await this.#awaitPredecessor(call);
+      call.handlerStarted();
       await (tracer?.tracesProcess ? tracer.process(traced(job, record), job, handler) : handler());
     } catch (error) {
       // Awaited so that a series of handlers that throw synchronously cannot overflow the stack.
       failure = await { error };
     }
+    call.handlerEnded();
     this.#callEnded(call, failure);
     this.#startJobs();
+  }
+
+  /** The wait can time out like a handler, so a job that hangs for good still uses up its attempts. */
+  async #awaitPredecessor(call: ShareCall): Promise<void> {
+    while (call.predecessor !== undefined && !call.isAborted)
+      await untilAborted(call.signal, call.predecessor, () => {});
+    call.signal.throwIfAborted();
+    // `calls` is in the order of their starts.
+    this.calls.delete(call);
+    call.startedMs = this.#clock.monotonicMs();
+    this.calls.add(call);
   }
 
   /** Again for each attempt, as the last one may have changed the value. Null if there is nothing to call. */
@@ -291,8 +376,12 @@ export class ShareRunner<R> implements ShareReader {
     if (!this.calls.delete(call)) return;
     const { job } = call;
     this.#waitingBytes += job.bytes;
-    this.#queue.finished(job, this.#clock.monotonicMs() - call.startedMs, failure === null);
+    const nowMs = this.#clock.monotonicMs();
+    this.#fetcher.keepLocks(nowMs);
+    this.#receivedMs = null;
+    this.#queue.finished(job, nowMs - call.startedMs, failure === null);
     if (failure === null) {
+      this.failures.outage?.succeeded();
       this.#brake.succeeded();
       this.#finish(job, "accept");
     } else if (call.isAborted) this.#finish(job, "release");
@@ -300,10 +389,11 @@ export class ShareRunner<R> implements ShareReader {
   }
 
   async #failed(job: ShareJob, error: unknown): Promise<void> {
+    if (job === this.#alone) this.#alone = null;
     this.#fetcher.wake();
     this.#progress.wake();
     const outcome = await this.failures.handle(job, error, this.#beginWait(job));
-    if (outcome.kind === "retry" && this.#brake.willRetry(job)) {
+    if (this.#feedsBrake(job, outcome) && this.#brake.willRetry(job, job.held.failures > 0)) {
       const { env, settings } = this.#fetcher;
       const text = "jobs keep failing, so this worker takes fewer until one succeeds; see slowDownAfter";
       env.log.warn({ group: settings.groupId, reason: asError(error).message }, text);
@@ -311,12 +401,32 @@ export class ShareRunner<R> implements ShareReader {
     this.#apply(job, outcome);
   }
 
+  /** The default policy needs no brake where it can spare failures. */
+  #feedsBrake({ held }: ShareJob, outcome: FailureOutcome): boolean {
+    if (outcome.kind !== "retry" || held.grant === null) return outcome.kind === "retry";
+    return !outcome.isPostponed && (this.failures.outage === null || this.#settings.slowDownAfter !== null);
+  }
+
   #apply(job: ShareJob, outcome: FailureOutcome): void {
-    if (outcome.kind === "stop") this.fail(outcome.error);
-    if (outcome.kind === "retry") void this.#delay(job, outcome.delayMs);
-    else if (outcome.kind === "processed") this.#finish(job, outcome.isSkipped ? "reject" : "accept");
-    else this.#finish(job, "release");
+    if (outcome.kind === "stop") {
+      // The next run has all the attempts again.
+      job.failures = 0;
+      this.fail(outcome.error);
+    }
+    if (outcome.kind === "retry") this.#retry(job, outcome);
+    else if (outcome.kind !== "processed") this.#finish(job, "release");
+    else if (outcome.isSkipped) this.#finish(job, "reject");
+    else this.#finish(job, "accept", outcome.isDeadLetter ? deadLettered : null);
     this.#startJobs();
+  }
+
+  #retry(job: ShareJob, { delayMs, isPostponed }: FailureOutcome & { kind: "retry" }): void {
+    const isCounted = job.attempts > job.failures;
+    job.failures = job.attempts;
+    const isShort = isCounted && delayMs <= shortRetryMs && this.#delayed.size < this.#settings.concurrency;
+    if (job.held.grant === null || (isShort && !this.#isStopping && !this.#isLastRun(job)))
+      void this.#delay(job, delayMs);
+    else this.#finish(job, "release", { delayMs: Math.max(1, Math.ceil(delayMs)), isFailure: !isPostponed });
   }
 
   #beginWait(job: ShareJob): AbortSignal {
@@ -338,7 +448,8 @@ export class ShareRunner<R> implements ShareReader {
   /** For a record of a retry topic. Those behind it are due even later, so its partition waits too. */
   async #waitUntilDue(job: ShareJob, delayMs: number): Promise<void> {
     const dueMs = this.#clock.monotonicMs() + delayMs;
-    job.held.owner.waits++;
+    const { owner } = job.held;
+    owner.waits++;
     this.#undue.count++;
     this.#undue.bytes += job.bytes;
     // Restarts during a long delay can use up deliveries. If the copy fails, the next delivery tries again.
@@ -350,7 +461,7 @@ export class ShareRunner<R> implements ShareReader {
       ));
     if (isCopied) this.#finish(job, "accept");
     else await this.#delay(job, Math.max(0, dueMs - this.#clock.monotonicMs()));
-    job.held.owner.waits--;
+    owner.waits--;
     this.#undue.count--;
     this.#undue.bytes -= job.bytes;
     this.#fetcher.wake();

@@ -109,6 +109,7 @@ export class GroupCoordinator {
   imageChanged(deletedTopics: readonly string[] = []): void {
     if (this.#isStopped) return;
     this.#shards.imageChanged();
+    for (const { share } of this.#shards.loaded()) share.foldPages();
     if (deletedTopics.length === 0) return;
     for (const { offsets } of this.#shards.all()) void offsets.topicsDeleted(deletedTopics);
   }
@@ -175,6 +176,7 @@ export class GroupCoordinator {
       if (this.#isStopped) return;
       await offsets.expire();
       await share.dropDeletedTopics();
+      share.foldPages();
     }
     forgetUnusedRegexes(this.committedGroups());
   }

@@ -45,6 +45,22 @@ export function expiredSegments(
   return { byTime, bySize };
 }
 
+/** How near the record at `offset` is to being deleted, by time or by size: from 0 to 1. */
+export function retentionUsed(
+  segments: readonly RetainedSegment[],
+  { retentionMs, retentionBytes }: RetentionLimits,
+  { offset, nowMs }: { offset: number; nowMs: number },
+): number {
+  const [own, ...later] = segments.filter(({ end }) => end > offset);
+  if (own === undefined) return 0;
+  const laterBytes = later.reduce((sum, { size }) => sum + size, 0);
+  const partOf = (used: number, limit: number): number => (limit < 0 ? 0 : used / Math.max(1, limit));
+  return Math.min(
+    1,
+    Math.max(partOf(nowMs - own.youngestMs, retentionMs), partOf(laterBytes, retentionBytes)),
+  );
+}
+
 export function isTooOld(segment: RetainedSegment, { retentionMs }: RetentionLimits, nowMs: number): boolean {
   return retentionMs >= 0 && segment.youngestMs < nowMs - retentionMs;
 }

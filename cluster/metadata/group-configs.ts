@@ -5,7 +5,7 @@
 // Sources: KIP-932, KIP-1191 (dead letters)
 import { BrokerError } from "../../proto/errors.ts";
 import type { MetadataImage } from "./image.ts";
-import { levelTooLow, requiredVersion } from "./metadata-version.ts";
+import { levelTooLow, metadataVersionOf, requiredVersion } from "./metadata-version.ts";
 
 export interface ShareGroupSettings {
   readonly lockDurationMs: number;
@@ -57,7 +57,7 @@ export interface Bounds {
 const defaultNumbers = {
   lockDurationMs: { default: 30_000, min: 1_000, max: 3_600_000 },
   deliveryCountLimit: { default: 5, min: 2, max: 25 },
-  recordLocksMax: { default: 100_000, min: 100, max: 1_000_000 },
+  recordLocksMax: { default: 2 ** 31 - 1, min: 100, max: 2 ** 31 - 1 },
   sessionTimeoutMs: { default: 45_000, min: 1_000, max: 60_000 },
   heartbeatIntervalMs: { default: 250, min: 50, max: 15_000 },
   assignmentIntervalMs: { default: 1_000, min: 0, max: 15_000 },
@@ -147,6 +147,11 @@ export function configuredGroups({ configs }: Pick<MetadataImage, "configs">): s
 /** Why the cluster cannot have share groups yet; null if it can. */
 export function shareGroupsProblem(image: MetadataImage): string | null {
   return levelTooLow(image, "share groups", requiredVersion.shareGroups);
+}
+
+/** Whether members may delay records and reclaim locks. */
+export function hasShareExtensions(image: MetadataImage): boolean {
+  return metadataVersionOf(image) >= requiredVersion.delayedRecords;
 }
 
 export function requireShareGroups(image: MetadataImage): void {

@@ -11,6 +11,7 @@
 //      the sync journal, whose records an older release would not restore after a power cut
 //   6  mirrors: their records, and topics that refuse producers; compression.type is applied
 //   7  share groups: all brokers serve them; settings of groups, and of dead-letter topics
+//   8  delayed records of share groups, which are stored in pages; locks that members can reclaim
 //
 // Sources: KIP-584 (features), KIP-778 (upgrades of KRaft)
 import type { MetadataImage, MetadataVersionRange } from "./image.ts";
@@ -21,7 +22,7 @@ export const metadataVersionFeature = "metadata.version";
 /**
  * Levels that this release knows. A new level gets the next number, and at least two later releases know it.
  */
-export const knownVersions: MetadataVersionRange = { min: 1, max: 7 };
+export const knownVersions: MetadataVersionRange = { min: 1, max: 8 };
 
 /** The level that each feature needs. */
 export const requiredVersion = {
@@ -33,6 +34,7 @@ export const requiredVersion = {
   mirrors: 6,
   compression: 6,
   shareGroups: 7,
+  delayedRecords: 8,
 } as const;
 
 /**

@@ -16,6 +16,8 @@ interface SelectedSpan {
   last: number;
   /** Includes this delivery. */
   readonly deliveryCount: number;
+  readonly failures: number;
+  readonly sparedSinceMs: number;
 }
 
 export class Selection {
@@ -66,7 +68,8 @@ export class Selection {
       this.#isolateSuspects(range);
       if (this.count >= this.#countMax) break;
       const last = Math.min(range.last, batch.last, first + this.#countMax - this.count - 1);
-      this.#add({ first, last, deliveryCount: range.deliveryCount + 1 });
+      const { deliveryCount, failures, sparedSinceMs } = range;
+      this.#add({ first, last, deliveryCount: deliveryCount + 1, failures, sparedSinceMs });
       if (chosenFirst < 0) chosenFirst = first;
     }
     return chosenFirst < 0 ? null : { first: chosenFirst, last: this.#from - 1 };
@@ -92,7 +95,8 @@ export class Selection {
 
   #add(span: SelectedSpan): void {
     const before = this.spans.at(-1);
-    if (before?.last === span.first - 1 && before.deliveryCount === span.deliveryCount)
+    const isAlike = before?.failures === span.failures && before.sparedSinceMs === span.sparedSinceMs;
+    if (isAlike && before.last === span.first - 1 && before.deliveryCount === span.deliveryCount)
       before.last = span.last;
     else this.spans.push(span);
     this.count += sizeOf(span);

@@ -28,6 +28,7 @@ const keyOf = ({ groupId, memberId }: SessionOwner): string => `${memberId.lengt
 
 export class ShareSessions {
   readonly #sessions = new Map<string, ShareSession>();
+  readonly #countsByGroup = new Map<string, number>();
   readonly #sessionsMax: number;
   readonly #hold: MemoryHold;
   readonly #release: (owner: SessionOwner) => void;
@@ -42,6 +43,10 @@ export class ShareSessions {
 
   get size(): number {
     return this.#sessions.size;
+  }
+
+  countOf(groupId: string): number {
+    return this.#countsByGroup.get(groupId) ?? 0;
   }
 
   /** Replaces an earlier session of the member, and keeps its locks. Throws SHARE_SESSION_LIMIT_REACHED. */
@@ -61,6 +66,7 @@ export class ShareSessions {
       stopWatching,
     };
     this.#sessions.set(keyOf(owner), session);
+    this.#countsByGroup.set(owner.groupId, this.countOf(owner.groupId) + 1);
     this.#addBytes(sessionBytes);
     session.stopWatching = connection.onCancel(() => this.close(session));
     return session;
@@ -105,6 +111,9 @@ export class ShareSessions {
     session.isOpen = false;
     session.stopWatching();
     this.#sessions.delete(keyOf(session));
+    const count = this.countOf(session.groupId) - 1;
+    if (count > 0) this.#countsByGroup.set(session.groupId, count);
+    else this.#countsByGroup.delete(session.groupId);
     this.#addBytes(-sessionBytes - partitionBytes * session.partitions.size);
   }
 

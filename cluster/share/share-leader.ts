@@ -15,6 +15,7 @@ import type { ShareContext, ShareDeps, SharedReplica } from "./deps.ts";
 import { ShareSessions } from "./sessions.ts";
 import { SharePartition } from "./share-partition.ts";
 import { StateSync } from "./state-sync.ts";
+import { firstWaitingOf } from "./window.ts";
 
 const sweepMs = 200;
 const loadTimeoutMs = 1_000;
@@ -27,6 +28,7 @@ export const unknownStatus: ShareStatus = {
   waitedSeconds: 0,
   heldCount: unknown,
   problem: "",
+  retentionPercent: 0,
 };
 
 interface LedGroup {
@@ -59,8 +61,7 @@ export class ShareLeader {
       },
     };
     this.sessions = new ShareSessions(settings.sessionsMax, hold, ({ groupId, memberId }) => {
-      for (const one of this.#groups.get(groupId)?.partitions.values() ?? [])
-        if (one.isCurrent) one.releaseAll(memberId);
+      for (const one of this.partitionsOf(groupId)) one.sessionEnded(memberId);
     });
     metrics.observed("ottla_share_sessions", "Open share sessions", [], () => [
       { labels: {}, value: this.sessions.size },
@@ -80,6 +81,10 @@ export class ShareLeader {
   find(groupId: string, replica: SharedReplica): SharePartition | undefined {
     const found = this.#groups.get(groupId)?.partitions.get(replica);
     return found?.isCurrent ? found : undefined;
+  }
+
+  partitionsOf(groupId: string): SharePartition[] {
+    return [...(this.#groups.get(groupId)?.partitions.values() ?? [])].filter((one) => one.isCurrent);
   }
 
   /** Begins to load the share-partition if necessary. Returns an error if there is no memory for it. */
@@ -126,7 +131,7 @@ export class ShareLeader {
       ...unknownStatus,
       logStartOffset: replica.logStartOffset,
       highWatermark: replica.highWatermark,
-      firstWaiting: window ? (window.availableFrom(0)?.first ?? window.end) : query.start,
+      firstWaiting: window ? firstWaitingOf(window) : query.firstWaiting,
       heldCount: window?.heldCount ?? 0,
       problem: problem || (lacksMemory() ? memoryProblem : ""),
     };

@@ -1,11 +1,18 @@
 // shell: one share-partition during one leadership. It connects the window to the log, the coordinator and
 // the dead-letter topic. Once it has ended, all its locks are void, and the next fetch loads a new one.
+//
+// Ottla's members can reclaim their locks from that one, or after a lost connection. Their records are kept
+// from other members for a few seconds, and the stored state tells the next leader which those are.
 import { sleep } from "../../base/with-timeout.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { ShareState, ShareSyncResult } from "../../proto/peer/peer-api.ts";
 import { acknowledgeType } from "../../proto/share.ts";
 import { newShareState, unknown } from "../coordinator/share/states.ts";
-import { type ShareGroupSettings, shareGroupSettings } from "../metadata/group-configs.ts";
+import {
+  hasShareExtensions,
+  type ShareGroupSettings,
+  shareGroupSettings,
+} from "../metadata/group-configs.ts";
 import type { Isolation } from "../replication/partition-reads.ts";
 import { writeDeadLetters } from "./dead-letters.ts";
 import { type DeliveryRead, DeliveryReader } from "./delivery-reader.ts";
@@ -19,7 +26,9 @@ import {
   hasFailed,
   type Lock,
   rangeState,
+  type Span,
   sizeOf,
+  unknownMember,
 } from "./window.ts";
 
 /** An unchanged state is sent this often, to learn whether an operator or another leader has replaced it. */
@@ -30,7 +39,21 @@ const idleMsMax = 30_000;
 const retryMs = 500;
 const warningIntervalMs = 60_000;
 const baseBytes = 1_024;
-const rangeBytes = 128;
+const rangeBytes = 160;
+/** How long a member has to reclaim its records. A closed connection usually means a crash, so that is less. */
+const reclaimMs = { disconnected: 2_000, reserved: 5_000 };
+/** A delivery alone causes a write to the coordinator at most this often. */
+const heldStoreMs = 100;
+/** Once half the memory of share groups is in use, a partition with this many delayed records takes no more. */
+const delayedRecordsLow = 500;
+
+export type Member = Pick<Lock, "memberId" | "canReclaim">;
+
+/** Records, with the epochs under which they were delivered. */
+export interface Claim extends Span {
+  readonly stateEpoch: number;
+  readonly logEpoch: number;
+}
 
 export interface Delivery {
   readonly selection: Selection;
@@ -43,6 +66,8 @@ export interface Delivery {
 
 export class SharePartition implements Synced {
   readonly replica: SharedReplica;
+  /** Records that were deleted before they were finished, and that no member has been told of. */
+  unreportedCount = 0;
   readonly #context: ShareContext;
   readonly #sync: StateSync;
   readonly #reader: DeliveryReader;
@@ -63,6 +88,8 @@ export class SharePartition implements Synced {
   #usedMs: number;
   #start = { offset: unknown, sinceMs: 0 };
   #nextSyncMs = Number.POSITIVE_INFINITY;
+  /** The version at the last delivery that can be reclaimed, and when one was last stored on its own. */
+  readonly #held = { version: unknown, storedMs: Number.NEGATIVE_INFINITY };
   #bytes = 0;
 
   constructor(replica: SharedReplica, sync: StateSync, context: ShareContext) {
@@ -102,8 +129,15 @@ export class SharePartition implements Synced {
   get problem(): string {
     const { window } = this;
     const failure = this.#sync.failure || this.#deadLetterFailure;
-    if (failure !== "" || window === null || window.end >= this.#readableEnd || this.hasRecords)
+    if (failure !== "" || window === null || window.end >= this.#readableEnd || this.#hasUndelayed)
       return failure;
+    if (window.delayed.size > 0 && window.end - window.start < this.#settings.recordLocksMax) {
+      const remedy = window.isFull(Infinity) ? "add partitions" : "raise ottla.memory.budget.bytes";
+      return (
+        `${window.delayed.size} delayed jobs fill the window, so newer jobs wait in the log; fix what makes ` +
+        `them fail, or ${remedy}`
+      );
+    }
     const isStuck = this.#context.pacedMs() - this.#start.sinceMs >= stuckMs;
     if (!isStuck || window.end - window.start < this.#settings.recordLocksMax) return "";
     return (
@@ -126,12 +160,26 @@ export class SharePartition implements Synced {
 
   /** Without memory, a window takes one batch at a time. */
   get #spanMax(): number {
-    return this.#context.lacksMemory() ? 1 : this.#settings.recordLocksMax;
+    const { lacksMemory, hold } = this.#context;
+    const hasItsPart = this.#window!.delayed.size >= delayedRecordsLow && hold.bytes >= hold.share.bytes / 2;
+    return hasItsPart || lacksMemory() ? 1 : this.#settings.recordLocksMax;
   }
 
   // ---- Members ----
 
   get hasRecords(): boolean {
+    if (this.#hasUndelayed) return true;
+    const delayed = this.window?.delayed;
+    return delayed !== undefined && delayed.size > 0 && delayed.nextDueMs <= this.#context.clock.wallMs();
+  }
+
+  /** Approximately how many records wait for a member. */
+  get backlog(): number {
+    const { window } = this;
+    return window === null ? 0 : window.waitingCount + Math.max(0, this.#readableEnd - window.end);
+  }
+
+  get #hasUndelayed(): boolean {
     const { window } = this;
     if (window === null) return false;
     const next = window.availableFrom(0)?.first ?? (window.isFull(this.#spanMax) ? null : window.end);
@@ -157,6 +205,8 @@ export class SharePartition implements Synced {
   /** Requires `hasRecords`. To deliver the result, call `acquire` in the same turn. Throws BrokerError. */
   select(wanted: Pick<SelectionLimits, "recordsMax" | "isExact">, read: DeliveryRead): Delivery {
     const window = this.#window!;
+    if (window.delayed.size > 0)
+      window.resume(this.#context.clock.wallMs(), wanted.recordsMax, this.#hasUndelayed);
     const { revision } = window;
     this.#skipDeleted(window);
     const attemptsMax = this.#settings.deliveryCountLimit;
@@ -170,21 +220,44 @@ export class SharePartition implements Synced {
   }
 
   /** Returns a function that takes the delivery back, if it cannot be sent. */
-  acquire({ spans, count }: Selection, memberId: string): () => void {
-    const lock = this.#newLock(memberId);
+  acquire({ spans, count }: Selection, member: Member): () => void {
+    const lock = this.#newLock(member);
     this.#window!.acquire(spans, lock);
     this.#context.count("delivered", count);
-    this.#setBytes(baseBytes + rangeBytes * this.#window!.ranges.length);
+    this.#measure();
+    if (member.canReclaim) this.#held.version = this.#version;
+    this.#storeHeld();
     return () => this.#window!.takeBack(lock);
   }
 
+  /** No delivery waits for this. If the leader changes first, the records go to whoever asks first. */
+  #storeHeld(): void {
+    const nowMs = this.#context.pacedMs();
+    if (this.#held.version !== this.#version || nowMs - this.#held.storedMs < heldStoreMs) return;
+    this.#held.storedMs = nowMs;
+    this.#window!.touch();
+    this.#sync.request(this);
+  }
+
+  /** Requires a window, and ascending claims. Returns the records that the member now holds. */
+  reclaim(claims: readonly Claim[], member: Member): Span[] {
+    if (!member.canReclaim || !this.#settings.renewEnabled) return [];
+    const valid = claims.flatMap(({ first, last, stateEpoch, logEpoch }) => {
+      const { end } = this.replica.endOfEpoch({ leaderEpoch: logEpoch });
+      return stateEpoch === this.stateEpoch && first < end ? [{ first, last: Math.min(last, end - 1) }] : [];
+    });
+    const granted = this.#window!.reclaim(valid, this.#newLock(member));
+    this.#changed();
+    return granted;
+  }
+
   /** Requires a window. The result must not be confirmed before `whenStored`. Throws BrokerError. */
-  acknowledge(acknowledgements: readonly Acknowledgement[], memberId: string): void {
+  acknowledge(acknowledgements: readonly Acknowledgement[], member: Member): void {
     const { deliveryCountLimit, renewEnabled } = this.#settings;
     if (!renewEnabled && acknowledgements.some(({ type }) => type === acknowledgeType.renew))
       throw new BrokerError("INVALID_RECORD_STATE", "the group has share.renew.acknowledge.enable=false");
     const { start } = this.#window!;
-    this.#window!.acknowledge(acknowledgements, this.#newLock(memberId), deliveryCountLimit);
+    this.#window!.acknowledge(acknowledgements, this.#newLock(member), deliveryCountLimit);
     for (const { first, last, type } of acknowledgements) {
       const count = last + 1 - Math.max(first, start);
       if (type === acknowledgeType.accept) this.#context.count("accepted", count);
@@ -193,9 +266,11 @@ export class SharePartition implements Synced {
     this.#changed();
   }
 
-  releaseAll(memberId: string): void {
+  sessionEnded(memberId: string): void {
+    const deadlineMs = this.#sync.lockTimeMs + reclaimMs.disconnected;
+    this.#window?.relock(memberId, (lock) => ({ ...lock, deadlineMs, isOrphan: true }));
     const count = this.#window?.release(
-      (lock) => lock.memberId === memberId,
+      (lock) => lock.memberId === memberId && !lock.canReclaim,
       this.#settings.deliveryCountLimit,
     );
     if (!count) return;
@@ -203,14 +278,30 @@ export class SharePartition implements Synced {
     this.#changed();
   }
 
-  #newLock(memberId: string): Lock {
-    return { memberId, deadlineMs: this.#sync.lockTimeMs + this.#settings.lockDurationMs };
+  /** The member is alive. What it does not reclaim was in a response that never reached it. */
+  sessionOpened(memberId: string): void {
+    this.#window?.relock(memberId, () => this.#reservationFor(memberId));
+  }
+
+  extendLocks(memberId: string, busyMs: number): void {
+    const deadlineMs = this.#sync.lockTimeMs + busyMs + this.#settings.lockDurationMs;
+    if (this.#settings.renewEnabled)
+      this.#window?.relock(memberId, (lock) => (lock.isOrphan ? lock : { ...lock, deadlineMs }));
+  }
+
+  #newLock(member: Member): Lock {
+    return { ...member, deadlineMs: this.#sync.lockTimeMs + this.#settings.lockDurationMs };
+  }
+
+  #reservationFor(memberId: string): Lock {
+    const deadlineMs = this.#sync.lockTimeMs + reclaimMs.reserved;
+    return { memberId, deadlineMs, canReclaim: true, isOrphan: true, isExcused: true };
   }
 
   #skipDeleted(window: DeliveryWindow): void {
-    const { logStartOffset } = this.replica;
-    const records = logStartOffset > window.start ? window.skip({ first: 0, last: logStartOffset - 1 }) : 0;
+    const records = window.skipDeleted(this.replica.logStartOffset);
     if (records === 0) return;
+    this.unreportedCount += records;
     this.#context.count("removed", records);
     this.#warn({ records }, "records were deleted before a share group finished them; raise the retention");
   }
@@ -218,7 +309,7 @@ export class SharePartition implements Synced {
   #changed(): void {
     const { ranges } = this.#window!;
     if (!this.#isArchiving && ranges.some(hasFailed)) void this.#archiveFailed(this.#window!);
-    this.#setBytes(baseBytes + rangeBytes * ranges.length);
+    this.#measure();
     if (this.#version > this.#storedVersion) this.#sync.request(this);
     if (this.#watchers.size > 0 && this.hasRecords) this.#notify();
   }
@@ -241,7 +332,9 @@ export class SharePartition implements Synced {
   }
 
   toSync(): ShareState | null {
-    return this.isCurrent ? { ...this.#base, ...this.#window?.snapshot(), version: this.#version } : null;
+    if (!this.isCurrent) return null;
+    const snapshot = this.#window?.snapshot(this.#storedVersion - this.#base.version);
+    return { ...this.#base, ...snapshot, version: this.#version };
   }
 
   synced(sent: ShareState, { errorCode, errorMessage, loaded }: ShareSyncResult): void {
@@ -266,13 +359,28 @@ export class SharePartition implements Synced {
       const isInherited = logEpoch !== unknown && logEpoch < leaderEpoch;
       const validEnd = isInherited ? this.replica.endOfEpoch({ leaderEpoch: logEpoch }).end : end;
       if (validEnd < end) this.#warn({ from: end, to: validEnd }, "a share group follows a truncated log");
-      this.#window = new DeliveryWindow({ ...state, end }, validEnd);
+      const reservation = hasShareExtensions(this.#context.image())
+        ? this.#reservationFor(unknownMember)
+        : null;
+      this.#window = new DeliveryWindow({ ...state, end }, { validEnd, reservation });
     } catch (error) {
       if (error instanceof BrokerError) return error;
       throw error;
     }
     const isChanged = this.#window.end !== state.end;
-    this.#base = { ...state, ranges: [], logEpoch: leaderEpoch, version: version + (isChanged ? 1 : 0) };
+    this.#base = {
+      ...state,
+      ranges: [],
+      pages: [],
+      logEpoch: leaderEpoch,
+      version: version + Number(isChanged),
+    };
+    const skipped = state.end === unknown ? this.#window.end - this.replica.logStartOffset : 0;
+    if (skipped > 0)
+      this.#warn(
+        { records: skipped },
+        "a share group starts after existing records; see share.auto.offset.reset",
+      );
     // `whenStored` may have been called before the load, and must then wait for the initial offset.
     this.#waiters = this.#waiters.map(({ settle }) => ({ settle, version: this.#version }));
     this.#storedVersion = version;
@@ -336,15 +444,21 @@ export class SharePartition implements Synced {
   tick(nowMs: number): boolean {
     if (!this.isCurrent) return false;
     const window = this.#window;
-    const offset = window?.ranges[0]?.first ?? unknown;
+    const offset = window !== null && window.start < window.end ? window.start : unknown;
     if (offset === unknown || offset !== this.#start.offset) this.#start = { offset, sinceMs: nowMs };
     if (window !== null && window.heldCount > 0) {
       const expired = window.expire(this.#sync.lockTimeMs, this.#settings.deliveryCountLimit);
       this.#context.count("expired", expired);
       if (expired > 0) this.#changed();
+      this.#storeHeld();
     }
-    // A changed setting, or memory that was freed, can open the window too.
-    if (this.#watchers.size > 0 && window?.ranges.length && this.hasRecords) this.#notify();
+    // Delayed records that have been deleted must not keep the window full.
+    if (this.window !== null && this.window.delayed.start < this.replica.logStartOffset) {
+      this.#skipDeleted(this.window);
+      this.#changed();
+    }
+    // A record that is due, a changed setting, or memory that was freed can open the window too.
+    if (this.#watchers.size > 0 && offset !== unknown && this.hasRecords) this.#notify();
     if (nowMs >= this.#nextSyncMs) {
       this.#nextSyncMs = Number.POSITIVE_INFINITY;
       this.#sync.request(this);
@@ -362,6 +476,11 @@ export class SharePartition implements Synced {
     this.#setBytes(0);
     for (const { settle } of this.#waiters.splice(0)) settle(this.#endError);
     this.#notify();
+  }
+
+  #measure(): void {
+    const { ranges, delayed } = this.#window!;
+    this.#setBytes(baseBytes + rangeBytes * (ranges.length + delayed.size));
   }
 
   #setBytes(bytes: number): void {

@@ -75,7 +75,7 @@ export class StateSync {
       if (state === null) continue;
       items.push(item);
       states.push(state);
-      rangeCount += state.ranges.length;
+      for (const { ranges } of [state, ...state.pages]) rangeCount += ranges.length;
     }
     if (states.length === 0) return true;
     let results: readonly ShareSyncResult[];

@@ -4,13 +4,17 @@
 // on have never been delivered. A job that runs for an hour therefore costs one range, however many records
 // are accepted behind it.
 //
-// Invariants: ranges ascend without overlap and lie below `end`. A finished offset never returns.
+// A record that is released with a delay leaves the ranges until it is due (delayed-records.ts).
+//
+// Invariants: ranges ascend without overlap and lie below `end`. An unfinished record is either in a range or
+// delayed. A finished offset never returns.
 //
 // Source: KIP-932, KIP-1191 (dead letters), KIP-1222 (renewing)
 import { limits } from "../../base/limits.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { ShareRange, ShareState } from "../../proto/peer/peer-api.ts";
-import { acknowledgeType } from "../../proto/share.ts";
+import { acknowledgeType, outageRecordsMin } from "../../proto/share.ts";
+import { DelayedRecords } from "./delayed-records.ts";
 
 /** The numbers are stored. Rejected and exhausted records have failed, and await their dead letters. */
 export const rangeState = { available: 0, held: 1, rejected: 2, exhausted: 3 } as const;
@@ -27,28 +31,82 @@ export const handBack = -1;
 
 export interface Acknowledgement extends Span {
   readonly type: number;
+  /** Of a release: the records are not delivered before this time. */
+  readonly dueMs?: number;
+  /** Of a release: replaces what the ranges say. */
+  readonly history?: Pick<ShareRange, "failures" | "sparedSinceMs"> | undefined;
+  /** The records have failed. Accepted ones have become dead letters. */
+  readonly isFailure?: boolean;
+  /** Of a renewal. */
+  readonly isExcused?: boolean;
 }
 
 export interface Lock {
   readonly memberId: string;
   readonly deadlineMs: number;
+  /** The member asks for its records again after a lost connection or a change of leader. */
+  readonly canReclaim?: boolean;
+  /** Its session or leader is gone, and it waits to be reclaimed. */
+  readonly isOrphan?: boolean;
+  /** If it expires, the delivery does not count. */
+  readonly isExcused?: boolean;
 }
+
+/** The member of a lock that stands in for one that an earlier leader gave out. */
+export const unknownMember = "";
 
 export interface Range extends Readonly<ShareRange> {
   /** Null unless the records are held. */
   readonly lock: Lock | null;
   /** How many records entered the window together with these; 0 before the first of them is delivered. */
   readonly cohort: number;
+  /** The member whose lost connection has cost the records a delivery, until it shows that it is alive. */
+  readonly lostBy: string | null;
 }
 
-export type WindowSnapshot = Pick<ShareState, "end" | "failedCount" | "ranges">;
+export type WindowSnapshot = Pick<ShareState, "end" | "failedCount" | "deletedCount" | "ranges" | "pages">;
+
+interface LoadOptions {
+  /** Offsets from here on count as never delivered, because the log has other records there now. */
+  readonly validEnd?: number;
+  /** Keeps records that were held for their members. Without it, the window also forgets all delays. */
+  readonly reservation?: Lock | null;
+}
+
+/** While new records wait, it takes this many accepted records to give a due one its turn. */
+const acceptsPerRetry = 2;
+const fresh = { state: available, deliveryCount: 0, failures: 0, dueMs: 0, sparedSinceMs: 0, isHeld: false };
 
 export const sizeOf = ({ first, last }: Span): number => last - first + 1;
 export const hasFailed = ({ state }: ShareRange): boolean => state >= rejected;
-export const startOf = ({ ranges, end }: WindowSnapshot): number => ranges[0]?.first ?? end;
+export const startOf = ({ ranges, end }: Pick<ShareState, "end" | "ranges">): number =>
+  ranges[0]?.first ?? end;
+
+/** Whether a window can be loaded from ranges that a client has sent. */
+export function isWellFormed({ ranges, end }: Pick<ShareState, "end" | "ranges">): boolean {
+  const isValid = (range: ShareRange, at: number): boolean =>
+    range.first > (ranges[at - 1]?.last ?? -1) &&
+    range.first <= range.last &&
+    range.last < end &&
+    [available, rejected, exhausted].some((state) => state === range.state) &&
+    range.deliveryCount <= 100 &&
+    [range.deliveryCount, range.failures, range.dueMs, range.sparedSinceMs].every(
+      (value) => value >= 0 && value <= 2 ** 52,
+    );
+  return ranges.every(isValid) && lagOf({ ranges, end }, 0, 0) <= limits.shareUnfinishedRecordsMax;
+}
+
+/** The lowest offset that waits for a worker and has never been delayed, so that its age is its wait. */
+export function firstWaitingOf({ ranges, end }: { ranges: readonly ShareRange[]; end: number }): number {
+  return ranges.find(({ state, dueMs }) => state === available && dueMs === 0)?.first ?? end;
+}
 
 /** The unfinished records among the offsets that the log still has. */
-export function lagOf({ ranges, end }: WindowSnapshot, logStart: number, logEnd: number): number {
+export function lagOf(
+  { ranges, end }: Pick<ShareState, "end" | "ranges">,
+  logStart: number,
+  logEnd: number,
+): number {
   let lag = 0;
   for (const { first, last } of [...ranges, { first: end, last: logEnd - 1 }])
     lag += Math.max(0, last + 1 - Math.max(first, logStart));
@@ -56,32 +114,37 @@ export function lagOf({ ranges, end }: WindowSnapshot, logStart: number, logEnd:
 }
 
 export class DeliveryWindow {
+  readonly delayed = new DelayedRecords();
   #ranges: Range[] = [];
   #end: number;
   #failedCount: number;
-  #unfinishedCount = 0;
+  #deletedCount: number;
+  /** Of the ranges. */
+  #recordCount = 0;
   #heldCount = 0;
   #nextDeadlineMs = Number.POSITIVE_INFINITY;
   #revision = 0;
+  #retryTurns = 1;
+  /** The first few offsets that have failed since a record last succeeded. */
+  readonly #failing = new Set<number>();
 
-  /** Offsets from `validEnd` on count as never delivered, because the log has other records there now. */
-  constructor({ end, failedCount, ranges }: WindowSnapshot, validEnd: number = end) {
-    this.#end = Math.min(end, validEnd);
-    this.#failedCount = failedCount;
-    for (const { first, last, state, deliveryCount } of ranges)
-      if (first < validEnd)
-        this.#push({
-          first,
-          last: Math.min(last, validEnd - 1),
-          state,
-          deliveryCount,
-          lock: null,
-          cohort: 0,
-        });
+  constructor(state: WindowSnapshot, { validEnd = state.end, reservation = null }: LoadOptions = {}) {
+    this.#end = Math.min(state.end, validEnd);
+    this.#failedCount = state.failedCount;
+    this.#deletedCount = state.deletedCount;
+    for (const { ranges } of state.pages) for (const range of ranges) this.delayed.add(range, 0);
+    if (validEnd < state.end) this.delayed.remove(({ first }) => first >= validEnd, ++this.#revision);
+    for (const stored of state.ranges.filter(({ first }) => first < validEnd)) {
+      const range = rangeOf({ ...stored, last: Math.min(stored.last, validEnd - 1) });
+      if (reservation === null || hasFailed(range)) this.#push(range);
+      else if (stored.isHeld) this.#push(delivered(range, reservation));
+      else if (range.dueMs === 0) this.#push(range);
+      else this.delayed.add(storedOf(range), ++this.#revision);
+    }
   }
 
   get start(): number {
-    return this.#ranges[0]?.first ?? this.#end;
+    return Math.min(this.#ranges[0]?.first ?? this.#end, this.delayed.start);
   }
 
   get end(): number {
@@ -96,38 +159,72 @@ export class DeliveryWindow {
     return this.#heldCount;
   }
 
-  /** Rises with each change that has to be stored. Acquiring and renewing are not stored. */
+  /** In the ranges, and not held. */
+  get waitingCount(): number {
+    return this.#recordCount - this.#heldCount;
+  }
+
+  get failingCount(): number {
+    return this.#failing.size;
+  }
+
+  /** Rises with each change that has to be stored. Acquiring and renewing do not have to be. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** Held records are stored as they were before the delivery, so a failover does not use up an attempt. */
-  snapshot(): WindowSnapshot {
+  /** Makes the next snapshot a new one, so that it tells which records are held. */
+  touch(): void {
+    this.#revision++;
+  }
+
+  /**
+   * Held records are stored as they were before the delivery, so a failover does not use up an attempt. The
+   * snapshot has only the pages that have changed since `storedRevision`.
+   */
+  snapshot(storedRevision = -1): WindowSnapshot {
     const ranges: ShareRange[] = [];
     for (const range of this.#ranges) {
-      const { first, last, lock } = range;
-      const state = lock === null ? range.state : available;
-      const deliveryCount = range.deliveryCount - (lock === null ? 0 : 1);
+      const stored = storedOf(range);
       const before = ranges.at(-1);
-      if (before?.last === first - 1 && before.state === state && before.deliveryCount === deliveryCount)
-        before.last = last;
-      else ranges.push({ first, last, state, deliveryCount });
+      if (before !== undefined && continues(before, stored)) before.last = stored.last;
+      else ranges.push(stored);
     }
-    return { end: this.#end, failedCount: this.#failedCount, ranges };
+    const pages = this.delayed.pagesSince(storedRevision);
+    const counts = { failedCount: this.#failedCount, deletedCount: this.#deletedCount };
+    return { end: this.#end, ...counts, ranges, pages };
   }
 
   // ---- Delivery ----
 
+  get #room(): number {
+    return limits.shareUnfinishedRecordsMax - this.#recordCount - this.delayed.size;
+  }
+
   /** True if no further record may enter. */
   isFull(spanMax: number): boolean {
-    return this.#end - this.start >= spanMax || this.#unfinishedCount >= limits.shareUnfinishedRecordsMax;
+    return this.#end - this.start >= spanMax || this.#room <= 0;
   }
 
   /** Makes the offsets from `end` to `last` available, or as many of them as fit. */
   admit(last: number): void {
     const first = this.#end;
-    this.#end = Math.min(last + 1, first + limits.shareUnfinishedRecordsMax - this.#unfinishedCount);
-    this.#push({ first, last: this.#end - 1, state: available, deliveryCount: 0, lock: null, cohort: 0 });
+    this.#end = Math.max(first, Math.min(last + 1, first + this.#room));
+    if (this.#end > first) this.#push(rangeOf({ ...fresh, first, last: this.#end - 1 }));
+  }
+
+  /**
+   * Makes up to `count` due records available. They take turns with other waiting records, and get no turns
+   * while nothing succeeds. Bad jobs thus cannot keep the workers from the good ones behind them.
+   */
+  resume(nowMs: number, count: number, othersWait: boolean): void {
+    if (this.delayed.nextDueMs > nowMs || this.availableFrom(0)?.dueMs) return;
+    const turns = othersWait ? Math.min(count, Math.floor(this.#retryTurns)) : count;
+    if (turns < 1) return;
+    const due = this.delayed.takeDue(nowMs, turns, ++this.#revision);
+    this.#retryTurns = Math.max(0, Math.min(this.#retryTurns, count) - due.length);
+    this.#ranges = [...this.#ranges, ...due.map(rangeOf)].sort((one, other) => one.first - other.first);
+    this.#edit([], () => null);
   }
 
   /** The first available range that ends at or after `offset`. */
@@ -140,7 +237,34 @@ export class DeliveryWindow {
   /** `spans` ascend, and all their records are available. */
   acquire(spans: readonly Span[], lock: Lock): void {
     this.#ranges = this.#ranges.map((one) => (one.cohort > 0 ? one : { ...one, cohort: sizeOf(one) }));
-    this.#edit(spans, (part) => ({ ...part, state: held, deliveryCount: part.deliveryCount + 1, lock }));
+    this.#edit(spans, (part) => delivered(part, lock));
+  }
+
+  /**
+   * Locks the unfinished records in the ascending `claims` that no other member holds, and returns them. The
+   * member has evidently not crashed, so a delivery that it lost with its connection no longer counts.
+   */
+  reclaim(claims: readonly Span[], lock: Lock): Span[] {
+    const granted: Span[] = [];
+    if (claims.length > 0) this.admit(claims.at(-1)!.last);
+    this.#edit(claims, (claimed) => {
+      if (hasFailed(claimed)) return claimed;
+      const isCleared = claimed.lostBy === lock.memberId;
+      const part = isCleared
+        ? { ...claimed, deliveryCount: claimed.deliveryCount - 1, lostBy: null }
+        : claimed;
+      if (![undefined, unknownMember, lock.memberId].includes(part.lock?.memberId)) return part;
+      granted.push(part);
+      return part.lock === null ? delivered(part, lock) : { ...part, lock };
+    });
+    this.#revision++;
+    return granted;
+  }
+
+  /** Changes those of a member's locks that it can reclaim. */
+  relock(memberId: string, change: (lock: Lock) => Lock): void {
+    const own = this.#ranges.filter(({ lock }) => lock?.memberId === memberId && lock.canReclaim);
+    if (own.length > 0) this.#edit(own, (part) => ({ ...part, lock: change(part.lock!) }));
   }
 
   /** Undoes `acquire`, without using an attempt. */
@@ -159,11 +283,21 @@ export class DeliveryWindow {
     let count = Math.max(0, span.last + 1 - this.#end);
     this.#end += count;
     if ((this.availableFrom(span.first)?.first ?? Number.POSITIVE_INFINITY) <= span.last) {
-      const before = this.#unfinishedCount;
+      const before = this.#recordCount;
       this.#edit([span], (part) => (part.state === available ? null : part));
-      count += before - this.#unfinishedCount;
+      count += before - this.#recordCount;
     }
     if (count > 0) this.#revision++;
+    return count;
+  }
+
+  /** Like `skip`, for the offsets that the log no longer has. */
+  skipDeleted(logStart: number): number {
+    if (logStart <= this.start) return 0;
+    let count = this.skip({ first: 0, last: logStart - 1 });
+    if (this.delayed.start < logStart)
+      count += this.delayed.remove(({ first }) => first < logStart, ++this.#revision);
+    this.#deletedCount += count;
     return count;
   }
 
@@ -172,13 +306,36 @@ export class DeliveryWindow {
   /** Applies all or none. Renewed records get `lock`. Throws INVALID_RECORD_STATE, INVALID_REQUEST. */
   acknowledge(acknowledgements: readonly Acknowledgement[], lock: Lock, attemptsMax: number): void {
     for (const span of acknowledgements) this.#requireHeld(span, lock.memberId);
-    this.#edit(acknowledgements, (part, { type }) => {
-      if (type === acknowledgeType.renew) return { ...part, lock };
+    this.#edit(acknowledgements, (part, acknowledgement) => {
+      const { type, isExcused, isFailure } = acknowledgement;
+      if (type === acknowledgeType.renew) return { ...part, lock: isExcused ? { ...lock, isExcused } : lock };
       this.#revision++;
-      if (type === handBack) return undelivered(part);
-      if (type === acknowledgeType.release) return this.#released(part, attemptsMax);
-      return type === acknowledgeType.reject ? this.#failed(part, rejected) : null;
+      if (type === handBack || type === acknowledgeType.release)
+        return this.#returned(part, acknowledgement, attemptsMax);
+      if (type === acknowledgeType.reject) return this.#failed(part, rejected);
+      if (isFailure) this.#failedCount += sizeOf(part);
+      else if (type === acknowledgeType.accept) {
+        this.#retryTurns += sizeOf(part) / acceptsPerRetry;
+        if (this.#failing.size > 0) this.#failing.clear();
+      }
+      return null;
     });
+  }
+
+  /** Null if the records are now delayed. */
+  #returned(part: Range, acknowledgement: Acknowledgement, attemptsMax: number): Range | null {
+    const { type, dueMs, history, isFailure } = acknowledgement;
+    const range = {
+      ...(type === handBack ? undelivered(part) : this.#released(part, attemptsMax)),
+      ...history,
+    };
+    if (!dueMs || hasFailed(range)) return range;
+    for (let at = part.first; isFailure && at <= part.last && this.#failing.size < outageRecordsMin; at++)
+      this.#failing.add(at);
+    // A run that has ended without a crash clears the records of earlier ones.
+    const deliveryCount = type === handBack ? 0 : range.deliveryCount;
+    this.delayed.add(storedOf({ ...range, dueMs, deliveryCount }), this.#revision);
+    return null;
   }
 
   /** Ends the locks that `isOver` selects, and returns the number of their records. */
@@ -187,7 +344,11 @@ export class DeliveryWindow {
     if (ended.length === 0) return 0;
     const before = this.#heldCount;
     this.#revision++;
-    this.#edit(ended, (part) => this.#released(part, attemptsMax));
+    this.#edit(ended, (part) => {
+      const { memberId, isExcused, isOrphan } = part.lock!;
+      if (isExcused) return undelivered(part);
+      return { ...this.#released(part, attemptsMax), lostBy: isOrphan ? memberId : null };
+    });
     return before - this.#heldCount;
   }
 
@@ -244,7 +405,7 @@ export class DeliveryWindow {
   #edit<S extends Span>(spans: readonly S[], change: (part: Range, span: S) => Range | null): void {
     const before = this.#ranges;
     this.#ranges = [];
-    this.#unfinishedCount = this.#heldCount = 0;
+    this.#recordCount = this.#heldCount = 0;
     this.#nextDeadlineMs = Number.POSITIVE_INFINITY;
     let index = 0;
     for (const range of before)
@@ -261,18 +422,45 @@ export class DeliveryWindow {
   }
 
   #push(range: Range): void {
-    const { first, last, state, deliveryCount, lock, cohort } = range;
-    this.#unfinishedCount += sizeOf(range);
+    const { last, lock, cohort, lostBy } = range;
+    this.#recordCount += sizeOf(range);
     if (lock !== null) {
       this.#heldCount += sizeOf(range);
       this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, lock.deadlineMs);
     }
     const before = this.#ranges.at(-1);
-    const isAlike = before?.state === state && before.deliveryCount === deliveryCount && before.lock === lock;
-    if (isAlike && before.cohort === cohort && before.last === first - 1)
-      this.#ranges[this.#ranges.length - 1] = { ...before, last };
+    const isAlike = before?.lock === lock && before.cohort === cohort && before.lostBy === lostBy;
+    if (isAlike && continues(before, range)) this.#ranges[this.#ranges.length - 1] = { ...before, last };
     else this.#ranges.push(range);
   }
+}
+
+function continues(before: ShareRange, range: ShareRange): boolean {
+  return (
+    before.last === range.first - 1 &&
+    before.state === range.state &&
+    before.deliveryCount === range.deliveryCount &&
+    before.failures === range.failures &&
+    before.dueMs === range.dueMs &&
+    before.sparedSinceMs === range.sparedSinceMs &&
+    before.isHeld === range.isHeld
+  );
+}
+
+function rangeOf({ first, last, state, deliveryCount, failures, dueMs, sparedSinceMs }: ShareRange): Range {
+  const stored = { first, last, state, deliveryCount, failures, dueMs, sparedSinceMs };
+  return { ...stored, isHeld: false, lock: null, cohort: 0, lostBy: null };
+}
+
+function storedOf(range: Range): ShareRange {
+  const { first, last, state, deliveryCount, failures, dueMs, sparedSinceMs } =
+    range.lock === null ? range : undelivered(range);
+  const isHeld = range.lock?.canReclaim === true;
+  return { first, last, state, deliveryCount, failures, dueMs, sparedSinceMs, isHeld };
+}
+
+function delivered(part: Range, lock: Lock): Range {
+  return { ...part, state: held, deliveryCount: part.deliveryCount + 1, lock };
 }
 
 function undelivered(part: Range): Range {

@@ -4,6 +4,7 @@
 // Source: the message schemas of Kafka's group coordinator; KIP-595 and KIP-853 for control records
 import type { RecordMessages } from "./generated/messages.ts";
 import { type FieldSchema, field, list, type MessageSchema, message, struct } from "./schema.ts";
+import { shareRanges } from "./share-ranges.ts";
 
 function record<Name extends keyof RecordMessages>(
   name: Name,
@@ -48,13 +49,16 @@ export const recordSchemas = {
     field("version", "int64", "0+"),
     field("end", "int64", "0+"),
     field("failedCount", "int64", "0+"),
-    list("ranges", "Range", "0+", [
-      field("first", "int64", "0+"),
-      field("last", "int64", "0+"),
-      field("state", "int8", "0+"),
-      field("deliveryCount", "int16", "0+"),
-    ]),
+    shareRanges("0+"),
+    field("deletedCount", "int64", "0+; tag 0"),
   ]),
+  SharePageKey: record("SharePageKey", "10003", "none", [
+    field("groupId", "string", "0+"),
+    field("topicId", "uuid", "0+"),
+    field("partition", "int32", "0+"),
+    field("page", "int16", "0+"),
+  ]),
+  SharePageValue: record("SharePageValue", "0", "0+", [shareRanges("0+")]),
 
   // Records of __consumer_offsets: committed offsets and classic groups.
   OffsetCommitKey: record("OffsetCommitKey", "0-1", "none", [

@@ -74,6 +74,8 @@ function consumerGrants(role: Role, principal: string): Grant[] {
     ...on("GROUP", groups, "READ"),
     ...on("GROUP", isWorker ? groups : [], "DESCRIBE_CONFIGS", "ALTER_CONFIGS"),
     ...on("TOPIC", failureTopics, "CREATE", "WRITE", "READ"),
+    // A new dead-letter topic gets its queue's retention, unless its own default is longer.
+    ...on("TOPIC", isWorker ? topics.flatMap((one) => [one, `${one}-dlq`]) : [], "DESCRIBE_CONFIGS"),
   ];
 }
 

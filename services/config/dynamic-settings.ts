@@ -144,6 +144,9 @@ type TopicConfigsBasis = Pick<
 /** Higher levels take hundreds of megabytes for a large batch. */
 const zstdLevelMax = 19;
 
+/** A change to a share group is one batch, which can cover all its delayed records. */
+const groupBatchBytes = 8 * 1024 * 1024;
+
 const reserveUsers: ReadonlyMap<string, ReserveUser> = new Map([
   [offsetsTopic, "groups"],
   [transactionsTopic, "transactions"],
@@ -182,7 +185,7 @@ export class TopicConfigs {
       // Committed offsets, the state of groups and registered schemas are always durable.
       flushPolicy:
         isInternalTopic(topicName) || isRegistryTopic(this.#image(), topicName) ? "durable" : flushPolicy,
-      maxMessageBytes: this.value(topicName, "max.message.bytes"),
+      maxMessageBytes: this.#maxMessageBytes(topicName),
       compacted: cleanup.includes("compact"),
       timestampType: this.value(topicName, "message.timestamp.type"),
       timestampBeforeMaxMs: this.value(topicName, "message.timestamp.before.max.ms"),
@@ -202,7 +205,7 @@ export class TopicConfigs {
       indexIntervalBytes: this.value(topicName, "index.interval.bytes"),
       indexBytesMax: this.value(topicName, "segment.index.bytes"),
       fileDeleteDelayMs: this.value(topicName, "file.delete.delay.ms"),
-      maxMessageBytes: this.value(topicName, "max.message.bytes"),
+      maxMessageBytes: this.#maxMessageBytes(topicName),
       producerExpirationMs: this.#config.producerExpirationMs,
       isCreatedLazily: true,
       usesJournal:
@@ -210,6 +213,13 @@ export class TopicConfigs {
         metadataVersionOf(this.#image()) >= requiredVersion.syncJournal,
       usesReserve: reserveUsers.get(topicName) ?? false,
     };
+  }
+
+  #maxMessageBytes(topicName: string): number {
+    const bytes = this.value(topicName, "max.message.bytes");
+    if (topicName !== offsetsTopic) return bytes;
+    const isOwn = this.#image().configs.get(`topic:${topicName}`)?.has("max.message.bytes");
+    return isOwn ? bytes : Math.max(bytes, groupBatchBytes);
   }
 
   retention(topicName: string): RetentionConfig {

@@ -34,7 +34,7 @@ const numberRows: Readonly<Record<ShareNumber, NumberRow>> = {
   recordLocksMax: {
     doc: "How many offsets delivery may run ahead of a partition's oldest unfinished record.",
     isCapped: true,
-    differs: { kafka: "2000", reason: "One slow job rarely stalls its partition." },
+    differs: { kafka: "2000", reason: "One slow job does not stall its partition." },
   },
   sessionTimeoutMs: { doc: "How long a member may be silent before it is removed." },
   heartbeatIntervalMs: {

@@ -6,12 +6,13 @@ import { sleep } from "../../base/with-timeout.ts";
 import type { GroupCoordinator } from "../../cluster/coordinator/group-coordinator.ts";
 import { coordinatorPartition } from "../../cluster/coordinator/shard/coordinator-topic.ts";
 import { unknown } from "../../cluster/coordinator/share/states.ts";
+import type { RetentionLimits } from "../../cluster/log/replica-log.ts";
 import { findTopic } from "../../cluster/metadata/image.ts";
 import { offsetsTopic } from "../../cluster/metadata/internal-topics.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
 import type { ShareDeps } from "../../cluster/share/deps.ts";
 import { ShareLeader, unknownStatus } from "../../cluster/share/share-leader.ts";
-import { hasFailed, lagOf, startOf } from "../../cluster/share/window.ts";
+import { firstWaitingOf, hasFailed, lagOf, startOf } from "../../cluster/share/window.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type * as peer from "../../proto/peer/peer-api.ts";
 import { type ErrorFields, errorFields } from "../broker/error-fields.ts";
@@ -32,6 +33,7 @@ interface BrokerSharesOptions extends Omit<ShareDeps, "sync" | "appendDeadLetter
   replica(topicId: string, partition: number): Partition | undefined;
   connect(nodeId: number): ShareCalls;
   partitionLags: peer.PeerApi["partitionLags"];
+  retention(topicName: string): RetentionLimits & { readonly deletes: boolean };
 }
 
 export interface GroupState {
@@ -40,8 +42,11 @@ export interface GroupState {
 }
 
 export interface SurveyedState extends GroupState, peer.ShareStatus {
-  /** Unfinished records, held ones included; -1 if unknown. */
+  /** Unfinished records, held and delayed ones included; -1 if unknown. */
   readonly lag: number;
+  readonly delayedCount: number;
+  /** Includes deleted records that the leader has not come across yet. */
+  readonly deletedCount: number;
 }
 
 export class BrokerShares implements ShareCalls {
@@ -83,7 +88,8 @@ export class BrokerShares implements ShareCalls {
         const queries = asked.map(({ groupId, state }) => {
           const { topicId, partition, stateEpoch, ranges } = state;
           const loads = choosesStart || ranges.some(hasFailed);
-          return { groupId, topicId, partition, stateEpoch, start: startOf(state), loads };
+          const offsets = { start: startOf(state), firstWaiting: firstWaitingOf(state) };
+          return { groupId, topicId, partition, stateEpoch, ...offsets, loads };
         });
         const limit = { timeoutMs: statusTimeoutMs };
         const response = await this.#call(nodeId, (to) => to.shareStatuses({ queries, asksForAge }, limit));
@@ -93,13 +99,8 @@ export class BrokerShares implements ShareCalls {
     };
     const byLeader = Map.groupBy(states, ({ state }) => this.#leaderOf(state));
     await Promise.all([...byLeader].map(([nodeId, led]) => ask(nodeId, led).catch(errorFields)));
-    return states.map((one) => {
-      const status = statuses.get(one) ?? unknownStatus;
-      const { logStartOffset, highWatermark, heldCount } = status;
-      const isKnown = highWatermark !== unknown && one.state.end !== unknown;
-      const lag = isKnown ? Math.max(heldCount, lagOf(one.state, logStartOffset, highWatermark)) : unknown;
-      return { ...one, ...status, lag };
-    });
+    const nowMs = this.#options.clock.wallMs();
+    return states.map((one) => surveyed(one, statuses.get(one) ?? unknownStatus, nowMs));
   }
 
   #leaderOf({ topicId, partition }: peer.PartitionId): number {
@@ -144,8 +145,20 @@ export class BrokerShares implements ShareCalls {
     });
     const ages = (await this.#options.partitionLags({ partitions })).partitions;
     return {
-      statuses: statuses.map((one, at) => ({ ...one, waitedSeconds: ages[at]?.waitedSeconds[0] ?? 0 })),
+      statuses: statuses.map((one, at) => ({
+        ...one,
+        waitedSeconds: ages[at]?.waitedSeconds[0] ?? 0,
+        retentionPercent: this.#retentionPercent(queries[at]!, one),
+      })),
     };
+  }
+
+  #retentionPercent({ topicId, partition, start }: peer.ShareQuery, status: peer.ShareStatus): number {
+    const replica = this.#options.replica(topicId, partition);
+    const offset = Math.max(start, status.logStartOffset);
+    if (!replica?.isLeader || start < 0) return 0;
+    const { deletes, ...limits } = this.#options.retention(replica.id.topicName);
+    return deletes ? Math.round(100 * (replica.log.retentionUsed?.(limits, offset) ?? 0)) : 0;
   }
 
   async appendDeadLetters({
@@ -165,6 +178,31 @@ export class BrokerShares implements ShareCalls {
       return errorFields(error);
     }
   }
+}
+
+function surveyed({ groupId, state }: GroupState, status: peer.ShareStatus, nowMs: number): SurveyedState {
+  const { logStartOffset, highWatermark, heldCount } = status;
+  const isKnown = highWatermark !== unknown && state.end !== unknown;
+  const kept = isKnown ? lagOf(state, logStartOffset, highWatermark) : 0;
+  const lag = isKnown ? Math.max(heldCount, kept) : unknown;
+  // A running job may still finish, although its record is gone.
+  const unheld = { end: state.end, ranges: state.ranges.filter((one) => !one.isHeld && !hasFailed(one)) };
+  const unnoticed = isKnown
+    ? lagOf(unheld, 0, highWatermark) - lagOf(unheld, logStartOffset, highWatermark)
+    : 0;
+  const delayed = unheld.ranges.filter(({ dueMs, last }) => dueMs > 0 && last >= logStartOffset);
+  const early = { end: 0, ranges: delayed.filter(({ dueMs }) => dueMs > nowMs) };
+  // A record that was delayed has waited only since it became due.
+  const dueMs = delayed.reduce((min, one) => Math.min(min, one.dueMs), nowMs);
+  return {
+    groupId,
+    state,
+    ...status,
+    lag,
+    delayedCount: lagOf(early, logStartOffset, 0),
+    deletedCount: state.deletedCount + unnoticed,
+    waitedSeconds: Math.max(status.waitedSeconds, Math.floor((nowMs - dueMs) / 1_000)),
+  };
 }
 
 function checked<Response extends ErrorFields>(response: Response): Response {

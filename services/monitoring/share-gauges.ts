@@ -13,12 +13,23 @@ const gauges: readonly (readonly [name: string, help: string, fold: Fold])[] = [
   [
     "waiting_records",
     "Records that wait for a worker",
-    (sum, one) => sum + Math.max(0, one.lag - one.heldCount),
+    (sum, one) => sum + Math.max(0, one.lag - one.heldCount - one.delayedCount),
   ],
   ["held_records", "Records that workers hold", (sum, one) => sum + Math.max(0, one.heldCount)],
+  ["delayed_records", "Records that wait for the end of a delay", (sum, one) => sum + one.delayedCount],
+  [
+    "deleted_records",
+    "Records that were deleted before they were finished, since the offsets were set",
+    (sum, one) => sum + one.deletedCount,
+  ],
+  [
+    "retention_ratio",
+    "How much of the topic's retention the oldest unfinished record has used",
+    (max, one) => Math.max(max, one.retentionPercent / 100),
+  ],
   [
     "failed_records",
-    "Records that were rejected or ran out of attempts since the offsets were set",
+    "Records that were rejected, ran out of attempts or became dead letters since the offsets were set",
     (sum, one) => sum + one.state.failedCount,
   ],
   ["waiting_seconds", "Age of the oldest waiting record", (max, one) => Math.max(max, one.waitedSeconds)],
@@ -46,7 +57,7 @@ export function observeShareGroups(
   const byTopic = new ScrapedValue(clock, async () => {
     const states = shareGroups().flatMap(({ groupId, share }): GroupState[] =>
       [...share!.states.keys()]
-        .flatMap((topicId) => statesOf(share!.states, image().topics.get(topicId)))
+        .flatMap((topicId) => statesOf(share!, image().topics.get(topicId)))
         .map((state) => ({ groupId, state })),
     );
     const surveyed = await shares.survey(states, { asksForAge: true });

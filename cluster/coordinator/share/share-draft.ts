@@ -3,6 +3,7 @@ import { limits } from "../../../base/limits.ts";
 import type { Uuid } from "../../../base/uuid.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { RequestOf } from "../../../proto/kafka/apis.ts";
+import type { ShareState } from "../../../proto/peer/peer-api.ts";
 import { closingEpoch, memberIdLengthMax, openingEpoch } from "../../../proto/share.ts";
 import { topicNameLengthMax } from "../../../proto/topic-name.ts";
 import { findTopic, type MetadataImage, type TopicImage } from "../../metadata/image.ts";
@@ -14,7 +15,7 @@ import {
   type ShareRecord,
 } from "../state/share-image.ts";
 import type { ShareAssignments } from "./assignor.ts";
-import { deleteStates, newShareState, stateRecord, unknown } from "./states.ts";
+import { deletePages, deleteStates, newShareState, stateRecord, unknown, wholeState } from "./states.ts";
 
 type Heartbeat = RequestOf<"ShareGroupHeartbeat">;
 
@@ -148,13 +149,29 @@ export class ShareDraft {
       this.#add(stateRecord(this.#groupId, newShareState(at, this.stateEpoch, isLater ? 0 : unknown)));
   }
 
-  /** Creates the group if necessary, and forgets the partition's delivery counts. */
-  setStart(topic: TopicImage, partition: number, start: number): void {
+  /** Creates the group if necessary. The offsets below `end` are finished, except for `ranges`. */
+  setProgress(
+    topic: TopicImage,
+    partition: number,
+    { end, ranges }: Pick<ShareState, "end" | "ranges">,
+  ): void {
     if (this.records.length === 0) this.#raiseEpoch();
     this.#addPartitions(topic);
     const at = topic.partitions[partition]!;
-    const logEpoch = start === unknown ? unknown : at.leaderEpoch;
-    this.#add(stateRecord(this.#groupId, { ...newShareState(at, this.stateEpoch, start), logEpoch }));
+    const logEpoch = end === unknown ? unknown : at.leaderEpoch;
+    this.#replace({ ...newShareState(at, this.stateEpoch, end), logEpoch, ranges });
+  }
+
+  /** Moves a partition's delayed records into its state, where older releases find them. */
+  foldPages(topicId: Uuid, partition: number): void {
+    const state = this.group.states.get(topicId)?.get(partition);
+    // The new epoch makes the leader load the state again.
+    if (state !== undefined) this.#replace({ ...wholeState(this.group, state), stateEpoch: this.stateEpoch });
+  }
+
+  #replace(state: ShareState): void {
+    for (const record of deletePages(this.#groupId, this.group, state)) this.#add(record);
+    this.#add(stateRecord(this.#groupId, state));
   }
 
   dropTopics(isDropped: (topicId: Uuid) => boolean): void {

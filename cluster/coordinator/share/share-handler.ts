@@ -5,7 +5,12 @@ import { BrokerError } from "../../../proto/errors.ts";
 import type { RequestOf } from "../../../proto/kafka/apis.ts";
 import type { ShareSyncRequest, ShareSyncResult } from "../../../proto/peer/peer-api.ts";
 import { closingEpoch } from "../../../proto/share.ts";
-import { type ShareGroupSettings, shareGroupSettings } from "../../metadata/group-configs.ts";
+import {
+  hasShareExtensions,
+  type ShareGroupSettings,
+  shareGroupSettings,
+} from "../../metadata/group-configs.ts";
+import { partitionKey } from "../../share/sessions.ts";
 import type { ClassicHandler } from "../classic/classic-handler.ts";
 import { MemberTimers } from "../consumer/member-timers.ts";
 import { heartbeatIntervalFor } from "../coordinator-settings.ts";
@@ -41,6 +46,7 @@ export class ShareHandler {
   load(): void {
     for (const { groupId, share } of this.#store.groups())
       for (const memberId of share?.members.keys() ?? []) this.#updateTimer(groupId, memberId);
+    this.#context.clock.endOfTurn(() => this.foldPages());
   }
 
   unload(): void {
@@ -74,6 +80,17 @@ export class ShareHandler {
     for (const { groupId, share } of [...this.#store.groups()])
       if (share?.states.keys().some((topicId) => !this.#context.image().topics.has(topicId)))
         await this.change(groupId, (draft) => draft.dropDeletedTopics()).catch(ignoreRefusal);
+  }
+
+  /** After a downgrade, an older release may take over, which would take delayed records for finished. */
+  foldPages(): void {
+    if (hasShareExtensions(this.#context.image())) return;
+    for (const { groupId, share } of [...this.#store.groups()]) {
+      if (!share?.pages.size) continue;
+      for (const at of share.states.values().flatMap((states) => states.values()))
+        if (share.pages.has(partitionKey(at)))
+          this.change(groupId, (draft) => draft.foldPages(at.topicId, at.partition)).catch(ignoreRefusal);
+    }
   }
 
   /** Reflects committed records only. */
@@ -146,9 +163,12 @@ export class ShareHandler {
   }
 
   sync({ groupId, states }: ShareSyncRequest): Promise<ShareSyncResult[]> {
-    return this.#store.proposeWithin(this.#context.settings.offsetsCommitTimeoutMs, (groups) =>
+    const results = this.#store.proposeWithin(this.#context.settings.offsetsCommitTimeoutMs, (groups) =>
       decideSync(groupId, groups.get(groupId)?.share ?? emptyShareGroup, states),
     );
+    // The leader may not have heard of a downgrade yet.
+    if (states.some(({ pages }) => pages.length > 0)) this.foldPages();
+    return results;
   }
 
   #settingsOf(groupId: string): ShareGroupSettings {

@@ -4,9 +4,10 @@
 // when another leader loads the state, and the version with each snapshot.
 import type { Uuid } from "../../../base/uuid.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
-import type { PartitionId, ShareState, ShareSyncResult } from "../../../proto/peer/peer-api.ts";
+import type { PartitionId, SharePage, ShareState, ShareSyncResult } from "../../../proto/peer/peer-api.ts";
 import type { Decision } from "../../machine/state-machine.ts";
 import type { TopicImage } from "../../metadata/image.ts";
+import { partitionKey } from "../../share/sessions.ts";
 import type { ShareGroupImage, ShareRecord } from "../state/share-image.ts";
 
 /** An epoch or offset that is not known yet. */
@@ -19,20 +20,43 @@ export function newShareState(
   start: number,
 ): ShareState {
   const epochs = { stateEpoch, leaderEpoch: unknown, logEpoch: unknown };
-  return { topicId, partition, ...epochs, version: 0, end: start, failedCount: 0, ranges: [] };
+  const counts = { failedCount: 0, deletedCount: 0 };
+  return { topicId, partition, ...epochs, version: 0, end: start, ...counts, ranges: [], pages: [] };
 }
 
-/** Includes partitions that were added while the group had no members, which it will read from offset 0. */
+/**
+ * The ranges of these states include the delayed ones. Partitions that were added while the group had no
+ * members have a state too, because it will read them from offset 0.
+ */
 export function statesOf(
-  states: ShareGroupImage["states"],
+  group: ShareGroupImage,
   topic: TopicImage | undefined,
   partitions: readonly number[] = [...(topic?.partitions.keys() ?? [])],
 ): ShareState[] {
-  const stored = topic && states.get(topic.topicId);
+  const stored = topic && group.states.get(topic.topicId);
   return partitions.flatMap((partition) => {
     const at = topic?.partitions[partition];
-    return stored && at ? [stored.get(partition) ?? newShareState(at, unknown, 0)] : [];
+    return stored && at ? [wholeState(group, stored.get(partition) ?? newShareState(at, unknown, 0))] : [];
   });
+}
+
+function pagesOf({ pages }: ShareGroupImage, at: PartitionId): SharePage[] {
+  return [...(pages.get(partitionKey(at))?.values() ?? [])];
+}
+
+export function wholeState(group: ShareGroupImage, state: ShareState): ShareState {
+  const delayed = pagesOf(group, state).flatMap(({ ranges }) => ranges);
+  if (delayed.length === 0) return state;
+  return { ...state, ranges: [...state.ranges, ...delayed].sort((one, other) => one.first - other.first) };
+}
+
+function pageRecord(groupId: string, { topicId, partition }: PartitionId, one: SharePage): ShareRecord {
+  const value = one.ranges.length === 0 ? null : { ranges: one.ranges };
+  return { kind: "sharePage", groupId, topicId, partition, page: one.page, value };
+}
+
+export function deletePages(groupId: string, group: ShareGroupImage, at: PartitionId): ShareRecord[] {
+  return pagesOf(group, at).map(({ page }) => pageRecord(groupId, at, { page, ranges: [] }));
 }
 
 export function stateRecord(groupId: string, value: ShareState): ShareRecord {
@@ -41,14 +65,20 @@ export function stateRecord(groupId: string, value: ShareState): ShareRecord {
 
 export function deleteStates(
   groupId: string,
-  { states }: ShareGroupImage,
+  group: ShareGroupImage,
   isDeleted: (topicId: Uuid) => boolean,
 ): ShareRecord[] {
   const records: ShareRecord[] = [];
-  for (const [topicId, partitions] of states)
+  for (const [topicId, partitions] of group.states)
     if (isDeleted(topicId))
       for (const partition of partitions.keys())
-        records.push({ kind: "shareState", groupId, topicId, partition, value: null });
+        records.push(...deletePages(groupId, group, { topicId, partition }), {
+          kind: "shareState",
+          groupId,
+          topicId,
+          partition,
+          value: null,
+        });
   return records;
 }
 
@@ -72,8 +102,12 @@ export function decideSync(
     const state = isLoad ? { ...stored!, leaderEpoch: sent.leaderEpoch } : sent;
     // A load always writes, because only a commit proves that this coordinator has the latest state.
     if (isLoad || state.leaderEpoch > stored!.leaderEpoch || state.version > stored!.version)
-      records.push(stateRecord(groupId, state));
-    return { errorCode: ErrorCode.NONE, errorMessage: "", loaded: isLoad ? [state] : [] };
+      records.push(
+        stateRecord(groupId, { ...state, pages: [] }),
+        ...state.pages.map((page) => pageRecord(groupId, state, page)),
+      );
+    const loaded = isLoad ? [{ ...state, pages: pagesOf(group, state) }] : [];
+    return { errorCode: ErrorCode.NONE, errorMessage: "", loaded };
   });
   return { records, reply };
 }

@@ -19,7 +19,7 @@ import {
   type WrittenRecord,
 } from "./group-image.ts";
 import { decodeGroupRecord, encodeGroupRecord } from "./record-codec.ts";
-import { replayShareRecord } from "./share-image.ts";
+import { isShareRecord, replayShareRecord } from "./share-image.ts";
 
 type GroupMachine = StateMachine<GroupTable, GroupRecord, undefined, WrittenRecord | TransactionEndRecord>;
 
@@ -218,7 +218,7 @@ class GroupDraft {
       this.#group.classic = record.value;
       return;
     }
-    if (record.kind === "shareGroup" || record.kind === "shareMember" || record.kind === "shareState") {
+    if (isShareRecord(record)) {
       this.#group.share = replayShareRecord(this.#group.share, record, this.#owned);
       return;
     }

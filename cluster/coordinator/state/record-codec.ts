@@ -81,6 +81,8 @@ function encodeKey(record: WrittenRecord): Uint8Array {
       return encodeRecordPart(recordSchemas.ShareMemberKey, 10_001, record);
     case "shareState":
       return encodeRecordPart(recordSchemas.ShareStateKey, 10_002, record);
+    case "sharePage":
+      return encodeRecordPart(recordSchemas.SharePageKey, 10_003, record);
     case "regex": {
       const { regex: regularExpression } = record;
       return encodeRecordPart(recordSchemas.ConsumerGroupRegularExpressionKey, 16, {
@@ -131,6 +133,8 @@ function encodeValue(record: WrittenRecord): Uint8Array | null {
       return encodeRecordPart(recordSchemas.ShareMemberValue, 0, record.value);
     case "shareState":
       return encodeRecordPart(recordSchemas.ShareStateValue, 0, record.value);
+    case "sharePage":
+      return encodeRecordPart(recordSchemas.SharePageValue, 0, record.value);
     case "regex":
       return encodeRecordPart(
         recordSchemas.ConsumerGroupRegularExpressionValue,
@@ -224,9 +228,13 @@ function decodeShareRecord(record: RecordReader): GroupRecord {
       };
     }
     case 10_002: {
-      const { groupId, topicId, partition } = record.key(recordSchemas.ShareStateKey);
-      const value = record.value(recordSchemas.ShareStateValue, (all) => ({ topicId, partition, ...all }));
-      return { kind: "shareState", groupId, topicId, partition, value };
+      const { groupId, ...at } = record.key(recordSchemas.ShareStateKey);
+      const value = record.value(recordSchemas.ShareStateValue, (all) => ({ ...at, ...all, pages: [] }));
+      return { kind: "shareState", groupId, ...at, value };
+    }
+    case 10_003: {
+      const key = record.key(recordSchemas.SharePageKey);
+      return { kind: "sharePage", ...key, value: record.value(recordSchemas.SharePageValue, (all) => all) };
     }
     default:
       return { kind: "other" };

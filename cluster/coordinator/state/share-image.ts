@@ -1,7 +1,8 @@
 // core: a share group as its records in __consumer_offsets describe it, and how those records change it.
 import type { Uuid } from "../../../base/uuid.ts";
 import type { ShareMemberValue } from "../../../proto/kafka/generated/messages.ts";
-import type { PartitionId, ShareState } from "../../../proto/peer/peer-api.ts";
+import type { PartitionId, SharePage, ShareState } from "../../../proto/peer/peer-api.ts";
+import { partitionKey } from "../../share/sessions.ts";
 import { type OwnedMaps, ownedMap } from "../shard/bucket-table.ts";
 
 export type ShareMember = Readonly<ShareMemberValue>;
@@ -12,9 +13,16 @@ export interface ShareGroupImage {
   readonly members: ReadonlyMap<string, ShareMember>;
   /** By topic id and partition. The partitions of a topic have no gaps. */
   readonly states: ReadonlyMap<Uuid, ReadonlyMap<number, ShareState>>;
+  /** By `partitionKey` and page. The states themselves have none. */
+  readonly pages: ReadonlyMap<string, ReadonlyMap<number, SharePage>>;
 }
 
-export const emptyShareGroup: ShareGroupImage = { epoch: 0, members: new Map(), states: new Map() };
+export const emptyShareGroup: ShareGroupImage = {
+  epoch: 0,
+  members: new Map(),
+  states: new Map(),
+  pages: new Map(),
+};
 
 export function shareGroupStateOf({ members }: ShareGroupImage): "Empty" | "Stable" {
   return members.size === 0 ? "Empty" : "Stable";
@@ -25,7 +33,16 @@ export type ShareRecord = { readonly groupId: string } & (
   | { readonly kind: "shareGroup"; readonly value: { readonly epoch: number } | null }
   | { readonly kind: "shareMember"; readonly memberId: string; readonly value: ShareMember | null }
   | ({ readonly kind: "shareState"; readonly value: ShareState | null } & PartitionId)
+  | ({
+      readonly kind: "sharePage";
+      readonly page: number;
+      readonly value: Pick<SharePage, "ranges"> | null;
+    } & PartitionId)
 );
+
+export function isShareRecord(record: { readonly kind: string }): record is ShareRecord {
+  return record.kind.startsWith("share");
+}
 
 /** In a compacted log, any record of a group can be its first. */
 export function replayShareRecord(
@@ -38,6 +55,12 @@ export function replayShareRecord(
   if (record.kind === "shareGroup") return record.value === null ? undefined : { ...group, ...record.value };
   if (record.kind === "shareMember")
     return { ...group, members: changed(group.members, record.memberId, record.value, owned) };
+  if (record.kind === "sharePage") {
+    const { page, value } = record;
+    const key = partitionKey(record);
+    const own = changed(group.pages.get(key) ?? new Map(), page, value && { ...value, page }, owned);
+    return { ...group, pages: changed(group.pages, key, own.size > 0 ? own : null, owned) };
+  }
   const { topicId, partition, value } = record;
   const ofTopic = changed(group.states.get(topicId) ?? new Map(), partition, value, owned);
   return { ...group, states: changed(group.states, topicId, ofTopic.size > 0 ? ofTopic : null, owned) };

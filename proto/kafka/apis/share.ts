@@ -1,6 +1,7 @@
 // core: the APIs of share groups (KIP-932). Version 0 of the first four was withdrawn.
 import { defineApi, type RequestError } from "../api.ts";
 import { type FieldSchema, field, list, struct } from "../schema.ts";
+import { shareRanges } from "../share-ranges.ts";
 
 const flexible = "0+";
 const optional = "0+; null 0+; = null";
@@ -87,7 +88,15 @@ const isRenewAck = field("isRenewAck", "bool", "2+; = false");
 // An Ottla extension: the released records have not failed, so their delivery does not count.
 const handsBack = field("handsBack", "bool", "0+; tag 10000; ignorable; = false");
 
-function acknowledgedTopics(prefix: string): FieldSchema {
+// An Ottla extension: the member understands the tagged fields of the response, and reclaims its locks.
+const wantsExtensions = field("wantsExtensions", "bool", "0+; tag 10001; ignorable; = false");
+// What a member remembers of a delivery, so that no other record passes for it after a reset or truncation.
+const lockEpochs = (tags: readonly [string, string]): FieldSchema[] => [
+  field("stateEpoch", "int64", `0+${tags[0]}`),
+  field("logEpoch", "int32", `0+${tags[1]}`),
+];
+
+function acknowledgedTopics(prefix: string, ...more: FieldSchema[]): FieldSchema {
   return list("topics", `${prefix}Topic`, "0+", [
     topicId,
     list("partitions", `${prefix}Partition`, "0+", [
@@ -95,7 +104,17 @@ function acknowledgedTopics(prefix: string): FieldSchema {
       list("acknowledgementBatches", "AcknowledgementBatch", "0+", [
         ...offsets,
         field("acknowledgeTypes", "[]int8", "0+"),
+        // Ottla extensions. With a release: no member gets the records for this long.
+        field("delayMs", "int64", "0+; tag 10000; ignorable"),
+        // With a release: what the next delivery tells its member. -1 keeps both values.
+        field("failures", "int32", "0+; tag 10001; ignorable; = -1"),
+        field("sparedSinceMs", "int64", "0+; tag 10002; ignorable"),
+        // The records have failed. Accepted ones have become dead letters.
+        field("isFailure", "bool", "0+; tag 10003; ignorable"),
+        // With a renewal: the delivery does not count if the member dies.
+        field("isExcused", "bool", "0+; tag 10004; ignorable"),
       ]),
+      ...more,
     ]),
   ]);
 }
@@ -125,9 +144,14 @@ export const ShareFetch = defineApi("ShareFetch", {
     field("batchSize", "int32", "1+"),
     field("shareAcquireMode", "int8", "2+; = 0; ignorable"),
     isRenewAck,
-    acknowledgedTopics("Fetch"),
+    acknowledgedTopics(
+      "Fetch",
+      // An Ottla extension: records that the member got from another leader, or on another connection.
+      list("claims", "Claim", "0+; tag 10000; ignorable", [...offsets, ...lockEpochs(["", ""])]),
+    ),
     list("forgottenTopicsData", "ForgottenTopic", "0+", [topicId, partitions]),
     handsBack,
+    wantsExtensions,
   ],
   response: [
     throttleTimeMs,
@@ -142,10 +166,26 @@ export const ShareFetch = defineApi("ShareFetch", {
         field("acknowledgeErrorMessage", "string", optional),
         currentLeader,
         field("records", "records", "0+"),
-        list("acquiredRecords", "AcquiredRecords", "0+", [...offsets, field("deliveryCount", "int16", "0+")]),
+        list("acquiredRecords", "AcquiredRecords", "0+", [
+          ...offsets,
+          field("deliveryCount", "int16", "0+"),
+          field("failures", "int32", "0+; tag 10000"),
+          field("sparedSinceMs", "int64", "0+; tag 10001"),
+        ]),
+        ...lockEpochs(["; tag 10000", "; tag 10001"]),
+        // The claims that were granted.
+        list("reclaimed", "Reclaimed", "0+; tag 10002", offsets),
+        // How many different records have failed, in any member, since one last succeeded.
+        field("failingRecords", "int32", "0+; tag 10003"),
+        // Unfinished records that were deleted from the log, and that no member has heard of yet.
+        field("deletedRecords", "int64", "0+; tag 10004"),
       ]),
     ]),
     nodeEndpoints,
+    // The broker delays records, and lets the member reclaim its locks.
+    field("hasExtensions", "bool", "0+; tag 10000"),
+    // How many more records the member can take without depriving the others; -1 if there are no others.
+    field("fairShare", "int32", "0+; tag 10001; = -1"),
   ],
   errorResponse: errorOf,
 });
@@ -155,7 +195,16 @@ export const ShareAcknowledge = defineApi("ShareAcknowledge", {
   versions: "1-2",
   flexible,
   offered: "1-2",
-  request: [...session, isRenewAck, acknowledgedTopics("Acknowledge"), handsBack],
+  request: [
+    ...session,
+    isRenewAck,
+    acknowledgedTopics("Acknowledge"),
+    handsBack,
+    wantsExtensions,
+    // An Ottla extension: the member may be too busy to renew, so all its locks last this much longer. Unless
+    // the request renews, it does nothing else, and has no place in the session's order.
+    field("busyMs", "int32", "0+; tag 10002; ignorable"),
+  ],
   response: [
     throttleTimeMs,
     ...error,
@@ -169,6 +218,14 @@ export const ShareAcknowledge = defineApi("ShareAcknowledge", {
   errorResponse: errorOf,
 });
 
+/** An Ottla extension for mirrors: the offsets below `end` are finished, unless `ranges` has them. */
+function progress(tag: number): FieldSchema[] {
+  return [
+    field("end", "int64", `0+; tag ${tag}; ignorable; = -1`),
+    shareRanges(`0+; tag ${tag + 1}; ignorable`),
+  ];
+}
+
 export const DescribeShareGroupOffsets = defineApi("DescribeShareGroupOffsets", {
   key: 90,
   versions: "0-1",
@@ -176,8 +233,9 @@ export const DescribeShareGroupOffsets = defineApi("DescribeShareGroupOffsets", 
   offered: "0-1",
   request: [
     list("groups", "Group", "0+", [groupId, list("topics", "Topic", "0+; null 0+", [topicName, partitions])]),
-    // An Ottla extension: the three tagged fields of each partition in the response.
+    // Ottla extensions: the counts and the problem of each partition, and its `progress`.
     field("asksForDelivery", "bool", "0+; tag 10000; ignorable; = false"),
+    field("asksForProgress", "bool", "0+; tag 10001; ignorable; = false"),
   ],
   response: [
     throttleTimeMs,
@@ -194,10 +252,15 @@ export const DescribeShareGroupOffsets = defineApi("DescribeShareGroupOffsets", 
           ...error,
           // The part of the lag that members hold now.
           field("heldRecords", "int64", "0+; tag 10000; = -1"),
-          // Records that were rejected or ran out of attempts since the offset was last set.
+          // Records that were rejected, ran out of attempts or became dead letters since the offset was last set.
           field("failedRecords", "int64", "0+; tag 10001; = -1"),
           // Why the partition delivers nothing although records wait, with the remedy.
           field("problem", "string", "0+; tag 10002"),
+          // The part of the lag that is not due yet.
+          field("delayedRecords", "int64", "0+; tag 10003; = -1"),
+          // Unfinished records that were deleted from the log since the offset was last set.
+          field("deletedRecords", "int64", "0+; tag 10004; = -1"),
+          ...progress(10005),
         ]),
       ]),
       ...error,
@@ -217,7 +280,11 @@ export const AlterShareGroupOffsets = defineApi("AlterShareGroupOffsets", {
     groupId,
     list("topics", "Topic", "0+", [
       topicName,
-      list("partitions", "Partition", "0+", [partitionIndex, field("startOffset", "int64", "0+")]),
+      list("partitions", "Partition", "0+", [
+        partitionIndex,
+        field("startOffset", "int64", "0+"),
+        ...progress(10000),
+      ]),
       // An Ottla extension for mirrors: the offsets are ignored unless the topic is a copy with this id.
       field("copyId", "uuid", "0+; tag 10000; ignorable"),
     ]),

@@ -2267,6 +2267,7 @@ export interface ShareFetchRequest {
   topics: ShareFetchRequestFetchTopic[];
   forgottenTopicsData: ShareFetchRequestForgottenTopic[];
   handsBack: boolean;
+  wantsExtensions: boolean;
 }
 
 export interface ShareFetchRequestFetchTopic {
@@ -2277,12 +2278,25 @@ export interface ShareFetchRequestFetchTopic {
 export interface ShareFetchRequestFetchPartition {
   partitionIndex: number;
   acknowledgementBatches: ShareFetchRequestAcknowledgementBatch[];
+  claims: ShareFetchRequestClaim[];
 }
 
 export interface ShareFetchRequestAcknowledgementBatch {
   firstOffset: number;
   lastOffset: number;
   acknowledgeTypes: number[];
+  delayMs: number;
+  failures: number;
+  sparedSinceMs: number;
+  isFailure: boolean;
+  isExcused: boolean;
+}
+
+export interface ShareFetchRequestClaim {
+  firstOffset: number;
+  lastOffset: number;
+  stateEpoch: number;
+  logEpoch: number;
 }
 
 export interface ShareFetchRequestForgottenTopic {
@@ -2297,6 +2311,8 @@ export interface ShareFetchResponse {
   acquisitionLockTimeoutMs: number;
   responses: ShareFetchResponseShareFetchableTopicResponse[];
   nodeEndpoints: ShareFetchResponseNodeEndpoint[];
+  hasExtensions: boolean;
+  fairShare: number;
 }
 
 export interface ShareFetchResponseShareFetchableTopicResponse {
@@ -2313,6 +2329,11 @@ export interface ShareFetchResponsePartitionData {
   currentLeader: ShareFetchResponseLeaderIdAndEpoch;
   records: Uint8Array;
   acquiredRecords: ShareFetchResponseAcquiredRecords[];
+  stateEpoch: number;
+  logEpoch: number;
+  reclaimed: ShareFetchResponseReclaimed[];
+  failingRecords: number;
+  deletedRecords: number;
 }
 
 export interface ShareFetchResponseLeaderIdAndEpoch {
@@ -2324,6 +2345,13 @@ export interface ShareFetchResponseAcquiredRecords {
   firstOffset: number;
   lastOffset: number;
   deliveryCount: number;
+  failures: number;
+  sparedSinceMs: number;
+}
+
+export interface ShareFetchResponseReclaimed {
+  firstOffset: number;
+  lastOffset: number;
 }
 
 export interface ShareFetchResponseNodeEndpoint {
@@ -2341,6 +2369,8 @@ export interface ShareAcknowledgeRequest {
   isRenewAck: boolean;
   topics: ShareAcknowledgeRequestAcknowledgeTopic[];
   handsBack: boolean;
+  wantsExtensions: boolean;
+  busyMs: number;
 }
 
 export interface ShareAcknowledgeRequestAcknowledgeTopic {
@@ -2357,6 +2387,11 @@ export interface ShareAcknowledgeRequestAcknowledgementBatch {
   firstOffset: number;
   lastOffset: number;
   acknowledgeTypes: number[];
+  delayMs: number;
+  failures: number;
+  sparedSinceMs: number;
+  isFailure: boolean;
+  isExcused: boolean;
 }
 
 export interface ShareAcknowledgeResponse {
@@ -2428,6 +2463,7 @@ export interface RemoveRaftVoterResponse {
 export interface DescribeShareGroupOffsetsRequest {
   groups: DescribeShareGroupOffsetsRequestGroup[];
   asksForDelivery: boolean;
+  asksForProgress: boolean;
 }
 
 export interface DescribeShareGroupOffsetsRequestGroup {
@@ -2469,6 +2505,21 @@ export interface DescribeShareGroupOffsetsResponsePartition {
   heldRecords: number;
   failedRecords: number;
   problem: string;
+  delayedRecords: number;
+  deletedRecords: number;
+  end: number;
+  ranges: DescribeShareGroupOffsetsResponseRange[];
+}
+
+export interface DescribeShareGroupOffsetsResponseRange {
+  first: number;
+  last: number;
+  state: number;
+  deliveryCount: number;
+  failures: number;
+  dueMs: number;
+  sparedSinceMs: number;
+  isHeld: boolean;
 }
 
 export interface AlterShareGroupOffsetsRequest {
@@ -2485,6 +2536,19 @@ export interface AlterShareGroupOffsetsRequestTopic {
 export interface AlterShareGroupOffsetsRequestPartition {
   partitionIndex: number;
   startOffset: number;
+  end: number;
+  ranges: AlterShareGroupOffsetsRequestRange[];
+}
+
+export interface AlterShareGroupOffsetsRequestRange {
+  first: number;
+  last: number;
+  state: number;
+  deliveryCount: number;
+  failures: number;
+  dueMs: number;
+  sparedSinceMs: number;
+  isHeld: boolean;
 }
 
 export interface AlterShareGroupOffsetsResponse {
@@ -2704,6 +2768,7 @@ export interface ShareStateValue {
   end: number;
   failedCount: number;
   ranges: ShareStateValueRange[];
+  deletedCount: number;
 }
 
 export interface ShareStateValueRange {
@@ -2711,6 +2776,32 @@ export interface ShareStateValueRange {
   last: number;
   state: number;
   deliveryCount: number;
+  failures: number;
+  dueMs: number;
+  sparedSinceMs: number;
+  isHeld: boolean;
+}
+
+export interface SharePageKey {
+  groupId: string;
+  topicId: Uuid;
+  partition: number;
+  page: number;
+}
+
+export interface SharePageValue {
+  ranges: SharePageValueRange[];
+}
+
+export interface SharePageValueRange {
+  first: number;
+  last: number;
+  state: number;
+  deliveryCount: number;
+  failures: number;
+  dueMs: number;
+  sparedSinceMs: number;
+  isHeld: boolean;
 }
 
 export interface OffsetCommitKey {
@@ -3037,6 +3128,8 @@ export interface RecordMessages {
   ShareMemberValue: ShareMemberValue;
   ShareStateKey: ShareStateKey;
   ShareStateValue: ShareStateValue;
+  SharePageKey: SharePageKey;
+  SharePageValue: SharePageValue;
   OffsetCommitKey: OffsetCommitKey;
   OffsetCommitValue: OffsetCommitValue;
   GroupMetadataKey: GroupMetadataKey;

@@ -680,6 +680,14 @@ export interface ShareRange {
   /** 0: available. 2 and 3: rejected and exhausted, until their dead letters are written. */
   state: number;
   deliveryCount: number;
+  /** Failed attempts, as the members have counted them. */
+  failures: number;
+  /** The end of the last delay, in Unix ms; 0 if the records were never delayed. */
+  dueMs: number;
+  /** When a member first put a failure down to an outage, in Unix ms; 0 if none has. */
+  sparedSinceMs: number;
+  /** A member that can reclaim the records held them, so the next leader reserves them for a moment. */
+  isHeld: boolean;
 }
 
 export const shareRangeTable: MessageTable<ShareRange> = {
@@ -689,6 +697,24 @@ export const shareRangeTable: MessageTable<ShareRange> = {
     { id: 2, name: "last", type: "sint64" },
     { id: 3, name: "state", type: "uint32" },
     { id: 4, name: "deliveryCount", type: "uint32" },
+    { id: 5, name: "failures", type: "uint32" },
+    { id: 6, name: "dueMs", type: "sint64" },
+    { id: 7, name: "sparedSinceMs", type: "sint64" },
+    { id: 8, name: "isHeld", type: "bool" },
+  ],
+};
+
+/** Delayed records are stored apart from the state, in pages that are written only when they change. */
+export interface SharePage {
+  page: number;
+  ranges: ShareRange[];
+}
+
+export const sharePageTable: MessageTable<SharePage> = {
+  name: "SharePage",
+  fields: [
+    { id: 1, name: "page", type: "uint32" },
+    { id: 2, name: "ranges", type: shareRangeTable, repeated: true },
   ],
 };
 
@@ -702,11 +728,15 @@ export interface ShareState {
   /** The epoch of the leader whose log the offsets refer to; -1 if they suit any log. */
   logEpoch: number;
   version: number;
-  /** Offsets below it are finished unless `ranges` has them. -1 until a leader has chosen the start. */
+  /** Offsets below it are finished unless a range has them. -1 until a leader has chosen the start. */
   end: number;
-  /** Records that were rejected or ran out of attempts in this state epoch. */
+  /** Records that were rejected, ran out of attempts or became dead letters in this state epoch. */
   failedCount: number;
   ranges: ShareRange[];
+  /** Records that were deleted from the log before they were finished, in this state epoch. */
+  deletedCount: number;
+  /** A loaded state has all its pages. A state to store has those that may have changed, even if empty. */
+  pages: SharePage[];
 }
 
 export const shareStateTable: MessageTable<ShareState> = {
@@ -721,6 +751,8 @@ export const shareStateTable: MessageTable<ShareState> = {
     { id: 7, name: "end", type: "sint64" },
     { id: 8, name: "failedCount", type: "sint64" },
     { id: 9, name: "ranges", type: shareRangeTable, repeated: true },
+    { id: 10, name: "deletedCount", type: "sint64" },
+    { id: 11, name: "pages", type: sharePageTable, repeated: true },
   ],
 };
 
@@ -778,6 +810,8 @@ export interface ShareQuery {
   start: number;
   /** The leader has work to do although no member may be fetching: choosing the start, or writing dead letters. */
   loads: boolean;
+  /** The lowest offset that waits for a worker, according to the stored state. */
+  firstWaiting: number;
 }
 
 export const shareQueryTable: MessageTable<ShareQuery> = {
@@ -789,6 +823,7 @@ export const shareQueryTable: MessageTable<ShareQuery> = {
     { id: 4, name: "stateEpoch", type: "sint64" },
     { id: 5, name: "start", type: "sint64" },
     { id: 6, name: "loads", type: "bool" },
+    { id: 7, name: "firstWaiting", type: "sint64" },
   ],
 };
 
@@ -814,6 +849,8 @@ export interface ShareStatus {
   waitedSeconds: number;
   heldCount: number;
   problem: string;
+  /** How far the oldest unfinished record is on its way to being deleted, if the age was asked for. */
+  retentionPercent: number;
 }
 
 export const shareStatusTable: MessageTable<ShareStatus> = {
@@ -825,6 +862,7 @@ export const shareStatusTable: MessageTable<ShareStatus> = {
     { id: 4, name: "waitedSeconds", type: "uint32" },
     { id: 5, name: "heldCount", type: "sint64" },
     { id: 6, name: "problem", type: "string" },
+    { id: 7, name: "retentionPercent", type: "uint32" },
   ],
 };
 

@@ -1,19 +1,27 @@
 // shell: ShareAcknowledge, and the acknowledgements that a ShareFetch carries.
+import { limits } from "../../../base/limits.ts";
 import { withTimeout } from "../../../base/with-timeout.ts";
-import { requireShareGroups } from "../../../cluster/metadata/group-configs.ts";
+import { hasShareExtensions, requireShareGroups } from "../../../cluster/metadata/group-configs.ts";
 import type { SessionOwner, ShareSession } from "../../../cluster/share/sessions.ts";
+import type { Member } from "../../../cluster/share/share-partition.ts";
 import { type Acknowledgement, handBack } from "../../../cluster/share/window.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
-import { acknowledgeType, closingEpoch, memberIdLengthMax, openingEpoch } from "../../../proto/share.ts";
+import {
+  acknowledgeType,
+  busyMsMax,
+  closingEpoch,
+  memberIdLengthMax,
+  openingEpoch,
+} from "../../../proto/share.ts";
 import type { BrokerDeps } from "../deps.ts";
 import { validateGroupId } from "../find-coordinator.ts";
 import { expectedError } from "../lookups.ts";
 import { ShareResults } from "./results.ts";
 
-type Request = RequestOf<"ShareAcknowledge">;
+type Request = Omit<RequestOf<"ShareAcknowledge">, "busyMs">;
 type Batches = Request["topics"][number]["partitions"][number]["acknowledgementBatches"];
 
 /** Enough for a failover of the coordinator, and less than clients wait before they close the connection. */
@@ -27,17 +35,26 @@ const noLocks = new BrokerError("INVALID_RECORD_STATE", "the member holds no rec
 
 export async function handleShareAcknowledge(
   deps: BrokerDeps,
-  request: Request,
+  request: RequestOf<"ShareAcknowledge">,
   context: RequestContext,
 ): Promise<ResponseOf<"ShareAcknowledge">> {
   const owner = ownerOf(deps, request);
+  const results = new ShareResults(deps, context);
+  const extendLocks = (): void => {
+    for (const shared of deps.shares.leader.partitionsOf(owner.groupId))
+      shared.extendLocks(owner.memberId, Math.min(request.busyMs, busyMsMax));
+  };
+  if (request.busyMs > 0 && !request.isRenewAck) {
+    extendLocks();
+    return results.response(owner.groupId);
+  }
   if (request.shareSessionEpoch === openingEpoch)
     throw new BrokerError("INVALID_SHARE_SESSION_EPOCH", "only a ShareFetch can open a share session");
   const session = deps.shares.leader.sessions.advance(owner, request.shareSessionEpoch);
-  const results = new ShareResults(deps, context);
   for (const { topicId, partitions } of request.topics)
     for (const { partitionIndex } of partitions) results.of({ topicId, partition: partitionIndex });
   await acknowledge(deps, request, session, results);
+  if (request.busyMs > 0) extendLocks();
   const response = results.response(owner.groupId);
   for (const { partitions } of response.responses)
     for (const one of partitions) {
@@ -59,13 +76,20 @@ export function ownerOf({ metadata }: BrokerDeps, { groupId, memberId }: Request
   return { groupId, memberId };
 }
 
+export function memberOf({ metadata }: BrokerDeps, { memberId, wantsExtensions }: Request): Member {
+  return { memberId: memberId!, canReclaim: wantsExtensions && hasShareExtensions(metadata.image) };
+}
+
 /** Applies the acknowledgements, closes the session if asked to, and resolves when they are stored. */
 export async function acknowledge(
-  { shares: { leader }, clock }: BrokerDeps,
+  deps: BrokerDeps,
   request: Request,
   session: ShareSession,
   results: ShareResults,
 ): Promise<void> {
+  const { clock, shares } = deps;
+  const { leader } = shares;
+  const member = memberOf(deps, request);
   const stores: Promise<void>[] = [];
   for (const { topicId, partitions } of request.topics)
     for (const { partitionIndex: partition, acknowledgementBatches } of partitions) {
@@ -80,11 +104,15 @@ export async function acknowledge(
         continue;
       }
       try {
-        const acknowledgements = acknowledgementsOf(acknowledgementBatches, request);
+        const acknowledgements = acknowledgementsOf(
+          acknowledgementBatches,
+          request,
+          member.canReclaim ? clock.wallMs() : null,
+        );
         const shared = leader.find(session.groupId, replica);
         if (!shared?.window) throw noLocks;
         const { revision } = shared.window;
-        shared.acknowledge(acknowledgements, session.memberId);
+        shared.acknowledge(acknowledgements, member);
         if (acknowledgements.every(({ type }) => type === acknowledgeType.renew)) continue;
         report(notStored);
         const isChanged = shared.window.revision > revision;
@@ -101,23 +129,40 @@ export async function acknowledge(
   if (stores.length > 0) await withTimeout(clock, storeTimeoutMs, Promise.all(stores));
 }
 
-/** Turns batches with one type, or with one for each offset, into runs of one type. */
-function acknowledgementsOf(batches: Batches, { isRenewAck, handsBack }: Request): Acknowledgement[] {
-  const runs: { first: number; last: number; type: number }[] = [];
+/**
+ * Turns batches with one type, or with one for each offset, into runs of one type. Delays count from `nowMs`,
+ * which is null if the cluster cannot store them.
+ */
+function acknowledgementsOf(
+  batches: Batches,
+  { isRenewAck, handsBack }: Request,
+  nowMs: number | null,
+): Acknowledgement[] {
+  const runs: (Acknowledgement & { last: number; type: number })[] = [];
   const typeMax = isRenewAck ? acknowledgeType.renew : acknowledgeType.reject;
-  for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {
+  for (const batch of batches) {
+    const { firstOffset, lastOffset, acknowledgeTypes: types, delayMs, failures, sparedSinceMs } = batch;
     const invalid = (text: string): BrokerError =>
       new BrokerError("INVALID_REQUEST", `the acknowledgement of ${firstOffset} to ${lastOffset} ${text}`);
     if (firstOffset > lastOffset || firstOffset <= (runs.at(-1)?.last ?? -1))
       throw invalid("is out of order; ranges must ascend without overlap");
     if (types.length !== 1 && types.length !== lastOffset - firstOffset + 1)
       throw invalid(`has ${types.length} types; it needs one, or one for each offset`);
+    if (delayMs < 0 || delayMs > limits.runRetryDelayMsMax)
+      throw invalid(`has a delay of ${delayMs} ms; the most is ${limits.runRetryDelayMsMax}`);
+    const details = {
+      dueMs: delayMs > 0 && nowMs !== null ? Math.ceil(nowMs) + delayMs : 0,
+      history:
+        failures < 0 ? undefined : { failures, sparedSinceMs: Math.min(Math.max(0, sparedSinceMs), 2 ** 52) },
+      isFailure: batch.isFailure,
+      isExcused: batch.isExcused,
+    };
     for (let index = 0; index < types.length; index++) {
       const type = types[index]!;
       if (type < 0 || type > typeMax) throw invalid(`has type ${type}; this request allows 0 to ${typeMax}`);
       const last = types.length === 1 ? lastOffset : firstOffset + index;
       if (index > 0 && types[index - 1] === type) runs.at(-1)!.last = last;
-      else runs.push({ first: firstOffset + index, last, type });
+      else runs.push({ first: firstOffset + index, last, type, ...details });
     }
   }
   if (handsBack) for (const run of runs) if (run.type === acknowledgeType.release) run.type = handBack;

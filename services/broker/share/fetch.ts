@@ -12,7 +12,8 @@ import { acquireMode, openingEpoch } from "../../../proto/share.ts";
 import type { BrokerDeps } from "../deps.ts";
 import { expectedError } from "../lookups.ts";
 import { ResponseSpace } from "../response-space.ts";
-import { acknowledge, ownerOf } from "./acknowledge.ts";
+import { acknowledge, memberOf, ownerOf } from "./acknowledge.ts";
+import { reclaim } from "./reclaim.ts";
 import { notLeader, ShareResults } from "./results.ts";
 
 type Request = RequestOf<"ShareFetch">;
@@ -46,11 +47,15 @@ export async function handleShareFetch(
       await sleep(deps.clock, Math.max(0, Math.min(request.maxWaitMs, refusalDelayMsMax)));
     throw error;
   }
-  const results = new ShareResults(deps, context);
+  const { canReclaim } = memberOf(deps, request);
+  if (canReclaim && epoch === openingEpoch)
+    for (const shared of deps.shares.leader.partitionsOf(owner.groupId)) shared.sessionOpened(owner.memberId);
+  const results = new ShareResults(deps, context, canReclaim);
   for (const at of named) results.of(at);
   const fetch = new WaitingFetch(deps, { request, context, session, results });
   await acknowledge(deps, request, session, results);
   if (request.maxRecords > 0) await fetch.run();
+  else await reclaim(deps, request, results);
   return results.response(owner.groupId);
 }
 
@@ -186,21 +191,23 @@ class WaitingFetch {
   }
 
   async #deliver({ errors, deliveries, bytes, opened }: Pass): Promise<void> {
-    const { context, session, results } = this.#call;
+    const { request, context, session, results } = this.#call;
     for (const [at, error] of errors) results.of(at).fetchError = error;
     if (context.quota?.admitFetch(bytes) === false) {
       this.#room.clear();
       return;
     }
+    const member = memberOf(this.#deps, request);
     const takeBacks = new Map<SharePartition, () => void>();
     for (const [shared, delivery] of deliveries) {
       const { id } = shared.replica;
-      takeBacks.set(shared, shared.acquire(delivery.selection, session.memberId));
-      results.of(id).delivery = delivery;
+      takeBacks.set(shared, shared.acquire(delivery.selection, member));
+      Object.assign(results.of(id), { delivery, shared });
       // The partitions that were not served come first next time.
       session.partitions.delete(partitionKey(id));
       session.partitions.set(partitionKey(id), id);
     }
+    if (request.wantsExtensions) this.#addHints(opened);
     // A leader that does not know of its successor would deliver records that were accepted there, or keep
     // its workers waiting while the successor takes writes.
     const served = this.#deps.hasLostController() ? opened : [...deliveries.keys()];
@@ -212,5 +219,18 @@ class WaitingFetch {
       takeBacks.get(shared)?.();
       Object.assign(results.of(shared.replica.id), { fetchError: notLeader, delivery: null });
     }
+  }
+
+  #addHints(opened: readonly SharePartition[]): void {
+    const { session, results } = this.#call;
+    let backlog = 0;
+    for (const shared of opened) {
+      backlog += shared.backlog;
+      if (shared.unreportedCount > 0) results.of(shared.replica.id).deletedRecords = shared.unreportedCount;
+      shared.unreportedCount = 0;
+    }
+    // Half a share, because the others may be about to take theirs.
+    const members = this.#deps.shares.leader.sessions.countOf(session.groupId);
+    if (members > 1) results.fairShare = Math.min(2 ** 30, Math.max(1, Math.floor(backlog / members / 2)));
   }
 }

@@ -5,7 +5,7 @@ import { newShareState, statesOf, unknown } from "../../../cluster/coordinator/s
 import { emptyShareGroup } from "../../../cluster/coordinator/state/share-image.ts";
 import { findTopic } from "../../../cluster/metadata/image.ts";
 import { partitionKey } from "../../../cluster/share/sessions.ts";
-import { startOf } from "../../../cluster/share/window.ts";
+import { isWellFormed, startOf } from "../../../cluster/share/window.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import { isCopy } from "../../../proto/mirror.ts";
@@ -20,6 +20,7 @@ const errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION;
 const noPartition = { errorCode, errorMessage: "there is no such topic or partition" };
 const noOffsets = { errorCode, errorMessage: "the group has no offsets in this topic" };
 const badOffset = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: "offsets range from -1 to 2^52" };
+const badRanges = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage: "the unfinished ranges are invalid" };
 
 export async function handleDescribeShareGroupOffsets(
   deps: BrokerDeps,
@@ -28,7 +29,7 @@ export async function handleDescribeShareGroupOffsets(
   const groups = request.groups.map(async (group) => {
     const { groupId } = group;
     try {
-      return { groupId, ...noError, topics: await describeOffsets(deps, group, request.asksForDelivery) };
+      return { groupId, ...noError, topics: await describeOffsets(deps, group, request) };
     } catch (error) {
       return { groupId, ...errorFields(error), topics: [] };
     }
@@ -39,18 +40,18 @@ export async function handleDescribeShareGroupOffsets(
 async function describeOffsets(
   deps: BrokerDeps,
   { groupId, topics }: RequestedGroup,
-  asksForDelivery: boolean,
+  { asksForDelivery, asksForProgress }: RequestOf<"DescribeShareGroupOffsets">,
 ): Promise<DescribedTopics> {
   const { image } = deps.metadata;
-  const { states } = shareHandlerOf(deps, groupId).find(groupId) ?? emptyShareGroup;
+  const group = shareHandlerOf(deps, groupId).find(groupId) ?? emptyShareGroup;
   const requested =
     topics?.map((one) => ({ ...one, topicId: findTopic(image, one.topicName)?.topicId ?? zeroUuid })) ??
-    [...states.keys()].flatMap((topicId) => {
+    [...group.states.keys()].flatMap((topicId) => {
       const topic = image.topics.get(topicId);
       return topic ? [{ topicId, topicName: topic.name, partitions: [...topic.partitions.keys()] }] : [];
     });
   const known = requested.flatMap(({ topicId, partitions }) =>
-    statesOf(states, image.topics.get(topicId), partitions).map((state) => ({ groupId, state })),
+    statesOf(group, image.topics.get(topicId), partitions).map((state) => ({ groupId, state })),
   );
   const surveyed = new Map((await deps.shares.survey(known)).map((one) => [partitionKey(one.state), one]));
   return requested.map(({ topicName, topicId, partitions }) => ({
@@ -68,6 +69,10 @@ async function describeOffsets(
         heldRecords: delivery?.heldCount ?? unknown,
         failedRecords: delivery?.state.failedCount ?? unknown,
         problem: delivery?.problem ?? "",
+        delayedRecords: delivery?.delayedCount ?? unknown,
+        deletedRecords: delivery?.deletedCount ?? unknown,
+        end: asksForProgress && found ? found.state.end : unknown,
+        ranges: asksForProgress && found ? found.state.ranges : [],
       };
     }),
   }));
@@ -82,10 +87,12 @@ export async function handleAlterShareGroupOffsets(
       const { image } = deps.metadata;
       const topic = findTopic(image, topicName);
       const applies = copyId === zeroUuid || (copyId === topic?.topicId && isCopy(image.mirrors.get(copyId)));
-      const results = partitions.map(({ partitionIndex, startOffset }) => {
+      const results = partitions.map(({ partitionIndex, startOffset, ...given }) => {
         if (topic?.partitions[partitionIndex] === undefined) return { partitionIndex, ...noPartition };
-        if (startOffset < unknown || startOffset > 2 ** 52) return { partitionIndex, ...badOffset };
-        if (applies) draft.setStart(topic, partitionIndex, startOffset);
+        const progress = given.end === unknown ? { end: startOffset, ranges: [] } : given;
+        if (progress.end < unknown || progress.end > 2 ** 52) return { partitionIndex, ...badOffset };
+        if (!isWellFormed(progress)) return { partitionIndex, ...badRanges };
+        if (applies) draft.setProgress(topic, partitionIndex, progress);
         return { partitionIndex, ...noError };
       });
       return { topicName, topicId: topic?.topicId ?? zeroUuid, partitions: results };

@@ -2,6 +2,7 @@
 import type { SharedReplica } from "../../../cluster/share/deps.ts";
 import { partitionKey } from "../../../cluster/share/sessions.ts";
 import type { Delivery, SharePartition } from "../../../cluster/share/share-partition.ts";
+import type { Span } from "../../../cluster/share/window.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";
@@ -18,20 +19,27 @@ const unknownPartition = {
 };
 const noRecords = new Uint8Array(0);
 
-interface PartitionResult extends PartitionId {
+export interface PartitionResult extends PartitionId {
   fetchError: RequestError | null;
   acknowledgeError: RequestError | null;
   delivery: Delivery | null;
+  /** Where the delivery is from. */
+  shared: SharePartition | null;
+  reclaimed: readonly Span[];
+  deletedRecords: number;
 }
 
 export class ShareResults {
   /** The coordinator has stored a change of these during the request, so no other leader had loaded them. */
   readonly confirmed = new Set<SharePartition>();
+  fairShare = -1;
+  readonly #hasExtensions: boolean;
   readonly #deps: BrokerDeps;
   readonly #context: RequestContext;
   readonly #results = new Map<string, PartitionResult>();
 
-  constructor(deps: BrokerDeps, context: RequestContext) {
+  constructor(deps: BrokerDeps, context: RequestContext, hasExtensions = false) {
+    this.#hasExtensions = hasExtensions;
     this.#deps = deps;
     this.#context = context;
   }
@@ -52,6 +60,9 @@ export class ShareResults {
         fetchError: null,
         acknowledgeError: null,
         delivery: null,
+        shared: null,
+        reclaimed: [],
+        deletedRecords: 0,
       });
     return this.#results.get(key)!;
   }
@@ -72,10 +83,11 @@ export class ShareResults {
   response(groupId: string): ResponseOf<"ShareFetch"> {
     const { image } = this.#deps.metadata;
     const hints = new LeaderHints(image, this.#context.listenerName);
+    const hasExtensions = this.#hasExtensions;
     const byTopic = Map.groupBy(this.#results.values(), ({ topicId }) => topicId);
     const responses = [...byTopic].map(([topicId, results]) => ({
       topicId,
-      partitions: results.map(({ partition, fetchError, acknowledgeError, delivery }) => ({
+      partitions: results.map(({ partition, fetchError, acknowledgeError, delivery, ...more }) => ({
         partitionIndex: partition,
         errorCode: fetchError?.code ?? ErrorCode.NONE,
         errorMessage: fetchError?.message ?? null,
@@ -86,9 +98,18 @@ export class ShareResults {
           image.topics.get(topicId)?.partitions[partition],
         ),
         records: delivery?.records ?? noRecords,
-        acquiredRecords: (delivery?.selection.spans ?? []).map(({ first, last, deliveryCount }) => {
-          return { firstOffset: first, lastOffset: last, deliveryCount };
-        }),
+        acquiredRecords: (delivery?.selection.spans ?? []).map((span) => ({
+          firstOffset: span.first,
+          lastOffset: span.last,
+          deliveryCount: span.deliveryCount,
+          failures: hasExtensions ? span.failures : 0,
+          sparedSinceMs: hasExtensions ? span.sparedSinceMs : 0,
+        })),
+        stateEpoch: (hasExtensions && more.shared?.stateEpoch) || 0,
+        logEpoch: (hasExtensions && more.shared?.replica.leaderEpoch) || 0,
+        failingRecords: (hasExtensions && more.shared?.window?.failingCount) || 0,
+        reclaimed: more.reclaimed.map(({ first, last }) => ({ firstOffset: first, lastOffset: last })),
+        deletedRecords: more.deletedRecords,
       })),
     }));
     return {
@@ -98,6 +119,8 @@ export class ShareResults {
       acquisitionLockTimeoutMs: this.#deps.shares.leader.lockDurationMs(groupId),
       responses,
       nodeEndpoints: hints.endpoints,
+      hasExtensions,
+      fairShare: this.fairShare,
     };
   }
 }

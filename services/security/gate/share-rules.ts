@@ -75,6 +75,10 @@ function unlessHidden(rights: Rights, topic: DescribedTopic): DescribedTopic {
     heldRecords: -1,
     failedRecords: -1,
     problem: "",
+    delayedRecords: -1,
+    deletedRecords: -1,
+    end: -1,
+    ranges: [],
   };
   const error = { errorCode: denial.code, errorMessage: denial.message };
   const partitions = topic.partitions.map(({ partitionIndex }) => ({ partitionIndex, ...hidden, ...error }));

@@ -151,7 +151,7 @@ export interface GroupsOfTopics {
   /** By group: all the topics in which it has offsets. */
   topicsOf(): Promise<Map<string, string[]>>;
   /** What share groups would run again after a move. */
-  repeats(): Promise<string[]>;
+  repeats(target: AdminCalls): Promise<string[]>;
 }
 
 export function streamsProtocolTexts(ids: readonly string[]): string[] {
@@ -204,6 +204,6 @@ export async function groupsOfTopics(
       .filter(({ type, groupId }) => type === "streams" && all.includes(groupId))
       .map(({ groupId }) => groupId),
     topicsOf,
-    repeats: () => repeatsOf(calls, starts),
+    repeats: (target) => repeatsOf({ source: calls, target }, starts),
   };
 }

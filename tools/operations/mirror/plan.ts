@@ -78,7 +78,7 @@ export async function planMirror(ends: MirrorEnds, selection: Selection): Promis
       return { name, action, partitions: source!.partitions, offsets, bytes: sizes.get(name) ?? null };
     }),
     groups: groups.all,
-    repeats: await groups.repeats(),
+    repeats: await groups.repeats(ends.target),
     differences: [...streamsProtocolTexts(groups.streams), ...(await brokerDifferences(ends))],
     acls: acls.add.length,
     freeBytes: targetDirs?.reduce((sum, { usableBytes }) => sum + Math.max(0, usableBytes), 0) || null,

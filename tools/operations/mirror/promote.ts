@@ -160,7 +160,9 @@ export class Promotion {
 
   /** What share groups would run again. */
   async repeats(): Promise<string[]> {
-    return (await Promise.all((await this.#sourceGroups()).map((one) => one.repeats()))).flat();
+    return (
+      await Promise.all((await this.#sourceGroups()).map((one) => one.repeats(this.#ends.target)))
+    ).flat();
   }
 
   /** Null unless consumers still read at the source: they would repeat here what they commit later. */

@@ -1,14 +1,18 @@
-// shell: copies the start offsets and settings of share groups. No API reveals which records after a start
-// offset are finished, so those run again after a move. When in doubt, it repeats rather than skips.
+// shell: copies the progress and settings of share groups. Between Ottla clusters, the progress lists the
+// unfinished records with their attempts and delays. With Apache Kafka or release 0.5 it is only the start
+// offset, so finished records after that run again. When in doubt, it repeats rather than skips.
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import { messageOf } from "../../../base/message-of.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
+import { describeFeatures } from "../../../client/admin/cluster-calls.ts";
 import { alterConfigs, describeConfigs, listConfigResources } from "../../../client/admin/config-calls.ts";
 import { type GroupListing, listGroups } from "../../../client/admin/group-calls.ts";
 import {
   alterShareOffsets,
   listShareOffsets,
+  listShareProgress,
   type NewShareGroupOffset,
+  type ShareProgress,
 } from "../../../client/admin/share-offsets.ts";
 import { asError, hasBrokerCode, hasClientCode, isRetriable } from "../../../client/errors.ts";
 import { type TopicPartition, topicPartitionKey } from "../../../client/topic-partition.ts";
@@ -22,12 +26,16 @@ interface Start extends NewShareGroupOffset {
   /** The source has no start offset, so this is the start of the log. */
   readonly isAssumed: boolean;
   readonly lag: number | null;
+  readonly progress: ShareProgress | undefined;
 }
 
 /** By group. */
 export type ShareStarts = ReadonlyMap<string, readonly Start[] | Error>;
 
 const groupsAtOnce = 8;
+const progressLevel = 8;
+/** The coordinator writes a request as one batch. */
+const rangesPerRequestMax = 50_000;
 
 /** Covers every partition of the groups' topics: in a missing one, the target would skip to `latest`. */
 export async function shareStarts(
@@ -44,10 +52,11 @@ export async function shareStarts(
       for (const part of [group.description, group.offsets]) if (part instanceof Error) throw part;
       const rows = new Map(group.shared?.map((row) => [topicPartitionKey(row), row]));
       const wanted = partitionsOf(topicsOf(group).flatMap((name) => topics.get(name) ?? [])).filter(isWanted);
+      const known = wanted.length === 0 ? undefined : await listShareProgress(source, group.groupId);
       const starts = wanted.map((one) => {
         const { offset = -1, lag = null, problem } = rows.get(topicPartitionKey(one)) ?? {};
         if (offset === null) throw new Error(`${one.topic}-${one.partition}: ${problem}`);
-        return { ...one, offset, lag, isAssumed: offset < 0 };
+        return { ...one, offset, lag, isAssumed: offset < 0, progress: known?.get(topicPartitionKey(one)) };
       });
       // Apache Kafka stores no start offset before the first acknowledgement, even if jobs are running.
       const assumed = starts.filter(({ isAssumed }) => isAssumed);
@@ -62,14 +71,18 @@ export async function shareStarts(
 }
 
 /** What would run again if the groups moved now. The counts are exact once nobody writes. */
-export async function repeatsOf(source: AdminCalls, groups: ShareStarts): Promise<string[]> {
+export async function repeatsOf(
+  { source, target }: Pick<MirrorEnds, "source" | "target">,
+  groups: ShareStarts,
+): Promise<string[]> {
   const texts: string[] = [];
+  const isExact = groups.size > 0 && (await takesProgress(target));
   for (const [id, starts] of groups) {
     if (starts instanceof Error) {
       texts.push(failureText(id, starts));
       continue;
     }
-    const stored = starts.filter(({ isAssumed }) => !isAssumed);
+    const stored = starts.filter(({ isAssumed, progress }) => !isAssumed && !(isExact && progress));
     const firsts = await offsetsOf(source, stored, "start");
     const ends = await offsetsOf(source, stored, "end");
     const finished = stored.reduce(
@@ -81,6 +94,14 @@ export async function repeatsOf(source: AdminCalls, groups: ShareStarts): Promis
     texts.push(...assumedTexts(id, starts));
   }
   return texts.sort();
+}
+
+/** From this level on, every broker of the target accepts a partition's progress, and keeps its delays. */
+async function takesProgress(target: AdminCalls): Promise<boolean> {
+  const features = await describeFeatures(target);
+  return features.some(
+    ({ name, finalized }) => name === "metadata.version" && (finalized ?? 0) >= progressLevel,
+  );
 }
 
 function assumedTexts(id: string, starts: readonly Start[]): string[] {
@@ -118,6 +139,8 @@ export async function syncShareGroups(
   if (groups.size + future.length === 0) return;
   const local = new Map((await listGroups(ends.target, {})).map((one) => [one.groupId, one]));
   for (const id of future) if (!local.has(id)) result.notes.push(...(await copySettings(ends, id, options)));
+  const isExact = await takesProgress(ends.target);
+  const repeating: string[] = [];
   await forEachAtOnce([...groups], groupsAtOnce, async ([id, starts]) => {
     try {
       if (starts instanceof Error) throw starts;
@@ -126,6 +149,7 @@ export async function syncShareGroups(
       if (await copyStarts(ends.target, id, starts, options)) result.changed.push(id);
       if (state === "Empty") result.notes.push(...(await copySettings(ends, id, options)));
       result.groups.push(id);
+      if (starts.some(({ progress }) => !(isExact && progress))) repeating.push(id);
       if (options.scope !== "final") result.notes.push(...assumedTexts(id, starts));
     } catch (error) {
       if (hasBrokerCode(error, "NON_EMPTY_GROUP"))
@@ -136,8 +160,8 @@ export async function syncShareGroups(
       else result.problems.push(failureText(id, error));
     }
   });
-  const ids = someOf([...groups.keys()].sort());
-  if (options.scope === "final") result.notes.push(...(await repeatsOf(ends.source, groups)));
+  const ids = someOf(repeating.sort());
+  if (options.scope === "final") result.notes.push(...(await repeatsOf(ends, groups)));
   else if (ids)
     result.notes.push(
       `after a move, share groups repeat everything from their oldest unfinished record on: ${ids}`,
@@ -154,17 +178,35 @@ async function copyStarts(
   const here = new Map(
     (await listShareOffsets(target, id)).map((one) => [topicPartitionKey(one), one.offset]),
   );
+  const known = await listShareProgress(target, id);
   // After a failover, the offsets beyond the copy go to new records, which the group must not skip.
   const changed = starts
-    .filter(({ topic }) => topicIdOf(topic) !== undefined)
-    .map((one) => ({
-      ...one,
-      offset: Math.min(one.offset, limitOf(one) ?? -1),
-    }))
-    .filter((one) => one.offset >= 0 && one.offset !== here.get(topicPartitionKey(one)));
-  if (changed.length === 0) return false;
-  await alterShareOffsets(target, id, changed, topicIdOf);
-  return true;
+    .filter((one) => topicIdOf(one.topic) !== undefined && limitOf(one) !== undefined)
+    .map((one) => limited(one, limitOf(one)!))
+    .filter((one) => {
+      const key = topicPartitionKey(one);
+      if (one.progress && known.has(key))
+        return JSON.stringify(one.progress) !== JSON.stringify(known.get(key));
+      return one.offset >= 0 && one.offset !== here.get(key);
+    });
+  const progress = new Map(changed.map((one) => [topicPartitionKey(one), one.progress]));
+  for (const left = [...changed]; left.length > 0; ) {
+    let count = 0;
+    const end = left.findIndex((one) => (count += one.progress?.ranges.length ?? 0) > rangesPerRequestMax);
+    const some = left.splice(0, end < 0 ? left.length : Math.max(1, end));
+    await alterShareOffsets(target, id, some, topicIdOf, (one) => progress.get(topicPartitionKey(one)));
+  }
+  return changed.length > 0;
+}
+
+/** All unfinished records become available: locks do not move, and the source writes its own dead letters. */
+function limited(start: Start, limit: number): Start {
+  if (start.progress === undefined) return { ...start, offset: Math.min(start.offset, limit) };
+  const end = Math.min(start.progress.end, limit);
+  const ranges = start.progress.ranges
+    .filter(({ first }) => first < end)
+    .map((one) => ({ ...one, last: Math.min(one.last, end - 1), state: 0, isHeld: false }));
+  return { ...start, offset: ranges[0]?.first ?? end, progress: { end, ranges } };
 }
 
 /** Returns notes about those that were refused. */

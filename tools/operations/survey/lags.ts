@@ -80,8 +80,8 @@ export function lagRows(facts: GroupFacts, logs: ReadonlyMap<string, TopicLogs |
   }
   for (const { topic, partition, offset } of offsets instanceof Error ? [] : offsets)
     rowOf(topic, partition).committed = offset === -1 ? null : offset;
-  for (const { topic, partition, lag, waiting, held, failed, problem } of facts.shared ?? [])
-    Object.assign(rowOf(topic, partition), { lag, delivery: { waiting, held, failed, problem } });
+  for (const { topic, partition, offset: _, lag, ...delivery } of facts.shared ?? [])
+    Object.assign(rowOf(topic, partition), { lag, delivery });
   for (const { memberId, assignment } of description instanceof Error || facts.shared
     ? []
     : description.members)

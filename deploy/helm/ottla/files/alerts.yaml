@@ -245,7 +245,19 @@ groups:
           description: "Follow the remedy in `ottla group describe`, or add workers."
           runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaqueuestuck'
 
-      # A worker accepts a job after writing its dead letter, so those failures show only as writes to TOPIC-dlq.
+      # It also fires for a group without members, whose jobs are the likeliest to be overtaken.
+      - alert: OttlaQueueRetention
+        expr: |-
+          max by (ottla_cluster, group, topic) (ottla_share_retention_ratio{ottla_cluster!=""}) > 0.5
+          or max by (ottla_cluster, group, topic) (delta(ottla_share_deleted_records{ottla_cluster!=""}[1h])) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Retention is catching up with unfinished jobs of group {{ $labels.group }} in {{ $labels.topic }}.'
+          description: "Raise the topic's retention, add workers, or delete the group if it is no longer used."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaqueueretention'
+
+      # The dead letters that workers of release 0.5 write show only as writes to TOPIC-dlq.
       # That counter appears with the first write, which `increase` misses.
       - alert: OttlaQueueFailing
         expr: |-
