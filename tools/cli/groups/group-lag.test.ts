@@ -72,3 +72,29 @@ it("lag without a commit is marked", () => {
     "13 (9 with no commit)",
   );
 });
+
+it("a queue shows its delayed jobs last, and reports deleted ones", () => {
+  const delivery = { waiting: 1, held: 0, failed: 2, delayed: 3, deleted: 60, problem: null };
+  const queue = [{}, { deleted: 1 }, { deleted: 0 }, { delayed: null, deleted: null }].map(
+    (own, partition) => ({
+      ...partitions[0]!,
+      partition,
+      delivery: { ...delivery, ...own },
+    }),
+  );
+  const remedy = "finished; raise retention.ms or add workers";
+  expect(lagTable(queue).split("\n")).toEqual([
+    "topic  partition  start  log end  lag  waiting  held  failed  delayed",
+    "t              0      5        9    4        1     0       2        3",
+    "t              1      5        9    4        1     0       2        3",
+    "t              2      5        9    4        1     0       2        3",
+    "t              3      5        9    4        1     0       2        -",
+    `60 jobs of t-0 were deleted before they were ${remedy}`,
+    `1 job of t-1 was deleted before it was ${remedy}`,
+  ]);
+  expect(lagSummary([{ groupId: "g", group, lag: 16, partitions: queue, delivery }]).split("\n")).toEqual([
+    "group  state   members  partitions  lag  largest lag  waiting  held  failed  delayed",
+    "g      Stable        2           4   16            4        1     0       2        3",
+    `group g: 61 jobs of t-0 (and 1 more) were deleted before they were ${remedy}`,
+  ]);
+});

@@ -220,7 +220,19 @@ export function lagTable(partitions: readonly PartitionLag[]): string {
   return table(["topic", "partition", "committed", "log start", "log end", ...open, "lag", "read by"], rows);
 }
 
-const counts = ["waiting", "held", "failed"] as const;
+/** New columns go last, because scripts read them by position. */
+const counts = ["waiting", "held", "failed", "delayed"] as const;
+
+/** One line for all these partitions, or none if they have lost no jobs. */
+function deletedLines(partitions: readonly PartitionLag[], prefix = ""): string[] {
+  const [first, ...others] = partitions.filter(({ delivery }) => delivery?.deleted);
+  if (first === undefined) return [];
+  const sum = partitions.reduce((total, { delivery }) => total + (delivery?.deleted ?? 0), 0);
+  const more = others.length === 0 ? "" : ` (and ${others.length} more)`;
+  const [jobs, were, they] = sum === 1 ? ["job", "was", "it"] : ["jobs", "were", "they"];
+  const loss = `${sum} ${jobs} of ${first.topic}-${first.partition}${more} ${were} deleted`;
+  return [visible(`${prefix}${loss} before ${they} ${were} finished; raise retention.ms or add workers`)];
+}
 
 function deliveryTable(partitions: readonly PartitionLag[]): string {
   const rows = partitions.map((one) => [
@@ -232,7 +244,8 @@ function deliveryTable(partitions: readonly PartitionLag[]): string {
   const problems = partitions.flatMap(({ topic, partition, delivery }) =>
     delivery!.problem ? [visible(`problem in ${topic}-${partition}: ${delivery!.problem}`)] : [],
   );
-  return [table(["topic", "partition", "start", "log end", "lag", ...counts], rows), ...problems].join("\n");
+  const head = ["topic", "partition", "start", "log end", "lag", ...counts];
+  return [table(head, rows), ...problems, ...partitions.flatMap((one) => deletedLines([one]))].join("\n");
 }
 
 export function lagSummary(lags: readonly GroupLag[]): string {
@@ -250,5 +263,6 @@ export function lagSummary(lags: readonly GroupLag[]): string {
     delivery?.problem ? [visible(`problem in group ${groupId}, ${delivery.problem}`)] : [],
   );
   const head = ["group", "state", "members", "partitions", "lag", "largest lag", ...shown];
-  return [table(head, rows), ...problems].join("\n");
+  const losses = lags.flatMap(({ groupId, partitions }) => deletedLines(partitions, `group ${groupId}: `));
+  return [table(head, rows), ...problems, ...losses].join("\n");
 }
