@@ -5,7 +5,7 @@ import { href } from "../ui/view.ts";
 import "../topics/topics.css";
 import type { GroupSummary } from "../../server/groups/group-state.ts";
 import type { GroupListing, GroupState, TotalLag } from "../../server/topics/client-types.ts";
-import { count } from "../ui/amounts.ts";
+import { about, count } from "../ui/amounts.ts";
 import { Sparkline } from "../ui/chart.tsx";
 import { Badge } from "../ui/layout.tsx";
 import { GroupLink } from "../ui/links.tsx";
@@ -14,6 +14,21 @@ import type { Column } from "../ui/table.tsx";
 export function Lag({ lag, isPartial }: TotalLag): ReactNode {
   if (!isPartial) return count(lag);
   return <span title="The lag of some partitions is unknown.">{lag ? `≥ ${count(lag)}` : "–"}</span>;
+}
+
+type Lagging = Partial<Pick<GroupSummary, "lag" | "isPartial" | "delayed">>;
+
+export const dueLag = ({ lag = null, delayed = 0 }: Lagging = {}): number | null =>
+  lag === null ? null : lag - delayed;
+
+/** For lists, where a queue's delayed jobs should not look like a backlog. */
+export function DueLag(group: Lagging): ReactNode {
+  return (
+    <>
+      <Lag lag={dueLag(group)} isPartial={group.isPartial ?? false} />
+      {group.delayed ? <span className="muted"> + {about(group.delayed)} delayed</span> : null}
+    </>
+  );
 }
 
 type StateProps = { readonly state: GroupState } & Pick<GroupSummary, "delivery">;
@@ -69,8 +84,8 @@ export const summaryColumns = {
     title: "Lag",
     width: 124,
     isNumber: true,
-    cell: (group) => <Lag {...group} />,
-    sortBy: ({ lag }) => lag,
+    cell: (group) => <DueLag {...group} />,
+    sortBy: dueLag,
   },
 } satisfies Record<string, Column<GroupSummary>>;
 

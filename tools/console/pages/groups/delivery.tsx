@@ -1,17 +1,17 @@
-// The parts of the Group page about waiting, held and failed records.
+// The parts of the Group page about waiting, delayed, held, failed and deleted records.
 import type { ReactNode } from "react";
 import { redriveCommand } from "../../commands/groups.ts";
 import type { LagRow, LetterCount, ShareDelivery } from "../../server/topics/client-types.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { count } from "../ui/amounts.ts";
+import { count, counted } from "../ui/amounts.ts";
 import { Command } from "../ui/command.tsx";
 import { Card, Figure, Figures, Notice } from "../ui/layout.tsx";
 import { TopicLink } from "../ui/links.tsx";
 import { type Column, numberColumn } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 
-export function DeliveryFigures({ waiting, held, failed }: ShareDelivery): ReactNode {
+export function DeliveryFigures({ waiting, delayed, held, failed }: ShareDelivery): ReactNode {
   const figure = (label: string, value: number | null, note: string): ReactNode => (
     <Figure label={label} note={value === null ? "not reported" : note}>
       {count(value)}
@@ -20,6 +20,7 @@ export function DeliveryFigures({ waiting, held, failed }: ShareDelivery): React
   return (
     <Figures>
       {figure("Waiting", waiting, "for a worker")}
+      {figure("Delayed", delayed, "for a retry, or postponed")}
       {figure("Held", held, "by workers now")}
       {figure("Failed", failed, "rejected or out of attempts")}
     </Figures>
@@ -28,9 +29,25 @@ export function DeliveryFigures({ waiting, held, failed }: ShareDelivery): React
 
 export const deliveryColumns: Column<LagRow>[] = [
   { ...numberColumn("Waiting", ({ delivery }) => delivery?.waiting), isMinor: true },
+  { ...numberColumn("Delayed", ({ delivery }) => delivery?.delayed), width: 90, isMinor: true },
   { ...numberColumn("Held", ({ delivery }) => delivery?.held), width: 80, isMinorOnPhones: true },
   { ...numberColumn("Failed", ({ delivery }) => delivery?.failed), width: 90, isMinorOnPhones: true },
 ];
+
+/** It adds up the partitions, because the group's total is unknown as soon as one of them is. */
+export function DeletedJobs({ partitions }: { partitions: readonly LagRow[] }): ReactNode {
+  const losing = partitions.filter(({ delivery }) => delivery?.deleted);
+  if (losing.length === 0) return null;
+  const sum = losing.reduce((total, { delivery }) => total + delivery!.deleted!, 0);
+  const topics = [...new Set(losing.map(({ topic }) => topic))].join(", ");
+  return (
+    <Notice
+      tone="warning"
+      title={`${counted(sum, "unfinished job was", "unfinished jobs were")} deleted.`}
+      text={`Raise retention.ms of ${topics}, or add workers.`}
+    />
+  );
+}
 
 function amountOf({ count: letters, isPartial, problem }: LetterCount): string {
   if (problem !== null) return `unknown (${problem})`;

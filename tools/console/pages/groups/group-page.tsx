@@ -14,7 +14,7 @@ import { type Column, numberColumn, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
 import { Kind, Lag, State } from "./cells.tsx";
-import { DeadLetters, DeliveryFigures, deliveryColumns } from "./delivery.tsx";
+import { DeadLetters, DeletedJobs, DeliveryFigures, deliveryColumns } from "./delivery.tsx";
 import { DeleteGroup, ResetOffsets } from "./group-dialogs.tsx";
 
 const tabs = { offsets: "Offsets", members: "Members" };
@@ -54,8 +54,9 @@ export function GroupPage(): ReactNode {
             {group.delivery?.problem && (
               <Notice tone="bad" title="Records are not being delivered." text={group.delivery.problem} />
             )}
+            <DeletedJobs {...group} />
             <Figures>
-              <Figure label="Lag" note={uncommittedNote(group)}>
+              <Figure label="Lag" note={lagNote(group)}>
                 <Lag {...group} />
               </Figure>
               <Figure label="Members">{count(group.members)}</Figure>
@@ -102,7 +103,8 @@ function History({ history }: GroupDetail): ReactNode {
 
 const uncommittedHint = "Nothing is committed. A consumer that started at the end has less to read.";
 
-function uncommittedNote({ partitions }: GroupDetail): string | undefined {
+function lagNote({ partitions, delayed }: GroupDetail): string | undefined {
+  if (delayed > 0) return `including ${count(delayed)} delayed`;
   const sum = partitions.reduce(
     (total, { committed, lag }) => total + (committed === null ? (lag ?? 0) : 0),
     0,

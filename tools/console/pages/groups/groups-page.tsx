@@ -13,7 +13,7 @@ import { TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, numberColumn, Table } from "../ui/table.tsx";
 import { href, useParameter } from "../ui/view.ts";
-import { groupColumn, Kind, Lag, Several, stateColumn } from "./cells.tsx";
+import { DueLag, dueLag, groupColumn, Kind, Several, stateColumn } from "./cells.tsx";
 
 export function GroupsPage(): ReactNode {
   const list = usePolled(["groups"], () => api.groups.list.$get());
@@ -104,8 +104,8 @@ function useColumns(shown: string[] | undefined): Column<GroupListing>[] {
       title: "Lag",
       width: 124,
       isNumber: true,
-      cell: (group) => <Lag lag={null} isPartial={false} {...of(group)} />,
-      sortBy: (group) => of(group)?.lag ?? null,
+      cell: (group) => <DueLag {...of(group)} />,
+      sortBy: (group) => dueLag(of(group)),
     },
     {
       title: "Trend",

@@ -4,7 +4,7 @@ import { type ReactNode, useMemo, useState } from "react";
 import type { TopicRow } from "../../server/topics/topic-state.ts";
 import { api } from "../api/client.ts";
 import { useHealth, usePolled } from "../api/polling.ts";
-import { Lag, Several } from "../groups/cells.tsx";
+import { DueLag, dueLag, Several } from "../groups/cells.tsx";
 import { SampleTraffic } from "../samples/sample-traffic.tsx";
 import { DialogButton } from "../ui/action.tsx";
 import { bytes, count, rate } from "../ui/amounts.ts";
@@ -145,7 +145,7 @@ function useColumns(shown: string[], sortedBy: string, isCurrent: boolean): Colu
       </Several>
     );
   };
-  const lagOf = ({ name }: TopicRow): number | null => readers.get(name)?.worst?.lag ?? null;
+  const lagOf = ({ name }: TopicRow): number | null => dueLag(readers.get(name)?.worst ?? {});
   return [
     {
       title: "Topic",
@@ -168,7 +168,9 @@ function useColumns(shown: string[], sortedBy: string, isCurrent: boolean): Colu
       title: lagTitle,
       width: 108,
       isNumber: true,
-      cell: (topic) => <Lag lag={lagOf(topic)} isPartial={readers.get(topic.name)?.isPartial ?? false} />,
+      cell: ({ name }) => (
+        <DueLag {...readers.get(name)?.worst} isPartial={readers.get(name)?.isPartial ?? false} />
+      ),
       sortBy: lagOf,
     },
     figure("perSecond", rate),

@@ -35,6 +35,8 @@ export interface GroupSummary extends TotalLag {
   readonly isGlobal?: boolean;
   /** Only for a share group. */
   readonly delivery?: ShareDelivery;
+  /** The part of `lag` that is not due yet. It does not make a queue count as behind. */
+  readonly delayed: number;
   /** The last minutes of known lag, for a sparkline. */
   readonly trend: readonly number[];
   readonly problem: Problem | null;
@@ -73,7 +75,10 @@ const allGroupsFreshMs = 4_000;
 const worstMax = 5;
 const streamsAssignor = "ottla-streams";
 
-const byLag = (one: GroupSummary, other: GroupSummary): number => (other.lag ?? -1) - (one.lag ?? -1);
+const delayedIn = (rows: readonly LagRow[]): number =>
+  rows.reduce((sum, { lag, delivery }) => sum + Math.min(lag ?? 0, delivery?.delayed ?? 0), 0);
+const dueLag = ({ lag, delayed }: GroupSummary): number => (lag ?? -1) - delayed;
+const byLag = (one: GroupSummary, other: GroupSummary): number => dueLag(other) - dueLag(one);
 /** Streams groups, and groups that only have offsets on older brokers, have no description. */
 const isFailure = (found: unknown): found is Error =>
   found instanceof Error && !hasBrokerCode(found, "GROUP_ID_NOT_FOUND");
@@ -167,6 +172,7 @@ export class GroupState {
       const summary: GroupSummary = {
         groupId,
         ...total,
+        delayed: delayedIn(rows),
         state: described?.state ?? listedState ?? "Unknown",
         members: described?.members.length ?? null,
         topics,
@@ -228,7 +234,14 @@ export class GroupState {
       const groups = found.map(({ facts, rows, summary }) => {
         const own = rows.filter((row) => row.topic === topic);
         const isGlobal = this.#globals.topicsOf(facts.groupId).includes(topic);
-        return { ...summary, ...totalLag(facts, own), isGlobal, topics: [], trend: [] };
+        return {
+          ...summary,
+          ...totalLag(facts, own),
+          delayed: delayedIn(own),
+          isGlobal,
+          topics: [],
+          trend: [],
+        };
       });
       return { topic, groups: groups.sort(byLag), isComplete: index.isComplete && problem === null };
     });
@@ -242,7 +255,7 @@ export class GroupState {
       this.#allMeasuredMs = performance.now();
     });
     const all = measured.map(({ summary }) => summary);
-    const behind = all.filter(({ lag }) => lag !== null && lag > 0);
+    const behind = all.filter((one) => dueLag(one) > 0);
     return {
       groups: behind.sort(byLag).slice(0, worstMax),
       total: all.length,
