@@ -55,10 +55,15 @@ export interface LetterCount {
   readonly problem: string | null;
 }
 
+/** `place` is the letter's own partition. */
+type OnLetter = (letter: Letter, place: TopicPartition) => void;
+
 const noBookmark: Bookmark = { offset: -1, timestamp: -1, refused: [], inDoubt: [] };
 /** The count comes with a group's lag, which is needed most while partitions have no leader. */
 const countingMsMax = 3_000;
 const countedBytesMax = 16 * 1024 * 1024;
+/** The end of each partition is read first, so that a partial count includes the newest letters. */
+const tailOffsets = 200;
 
 export const bookmarkKey = (groupId: string, { topic, partition }: TopicPartition): string =>
   `${topic} ${partition} ${groupId}`;
@@ -153,13 +158,18 @@ export class Backlog implements Disposable {
         ];
   }
 
-  async count(topic: string): Promise<LetterCount> {
+  async count(topic: string, onLetter?: OnLetter): Promise<LetterCount> {
     let count = 0;
     let bytes = 0;
     try {
-      for (const unread of await this.unread(topic))
+      const all = await this.unread(topic);
+      const tails = all.map((one) => ({ ...one, start: Math.max(one.start, one.end - tailOffsets) }));
+      for (const unread of [...tails, ...all.map((one, at) => ({ ...one, end: tails[at]!.start }))])
         for await (const [record, letter] of this.read(unread)) {
-          if (letter !== null) count++;
+          if (letter !== null) {
+            count++;
+            onLetter?.(letter, unread);
+          }
           bytes += batchBytesOf(record);
           if (bytes > countedBytesMax) return { topic, count, isPartial: true, problem: null };
         }
@@ -170,11 +180,15 @@ export class Backlog implements Disposable {
   }
 }
 
-export async function countDeadLetters(access: ClusterAccess, owner: LetterOwner): Promise<LetterCount[]> {
+export async function countDeadLetters(
+  access: ClusterAccess,
+  owner: LetterOwner,
+  onLetter?: OnLetter,
+): Promise<LetterCount[]> {
   using backlog = new Backlog(access, owner);
   const countAll = async (): Promise<LetterCount[]> => {
     const counts: LetterCount[] = [];
-    for (const topic of await backlog.topics()) counts.push(await backlog.count(topic));
+    for (const topic of await backlog.topics()) counts.push(await backlog.count(topic, onLetter));
     return counts;
   };
   return await withTimeout(access.env.clock, countingMsMax, countAll(), (): never => {

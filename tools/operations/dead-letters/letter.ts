@@ -12,12 +12,22 @@ export interface Letter {
   readonly isFromBroker: boolean;
 }
 
+/** Why the record failed. Null where the letter does not say. */
+export interface Failure {
+  /** Deliveries, in a broker's letter. */
+  readonly attempts: number | null;
+  readonly errorClass: string | null;
+  readonly message: string | null;
+}
+
 export type Content = Pick<ReadRecord, "key" | "value"> & { readonly headers: readonly RawHeader[] };
 
 const brokerPrefix = deadLetterHeaders.topic.slice(0, -"topic".length);
 const runPrefix = "ottla-error-";
 /** How far a producer's clock may be ahead of a broker's; brokers accept this much by default. */
 const clockSkewMs = 3_600_000;
+/** Any producer can write a letter, with headers of any size. */
+const shownBytesMax = 1_024;
 
 /**
  * Null for other groups' letters and for other records. Streams and earlier releases do not name the group,
@@ -41,6 +51,19 @@ export function letterOf(
     return { record, origin, isFromBroker: prefix === brokerPrefix };
   }
   return null;
+}
+
+export function failureOf({ record, isFromBroker }: Letter): Failure {
+  const textOf = (name: string): string | null => {
+    const value = record.headers.findLast(({ key }) => key === name)?.value;
+    return value ? Buffer.from(value.subarray(0, shownBytesMax)).toString() : null;
+  };
+  const attempts = textOf(isFromBroker ? deadLetterHeaders.deliveryCount : `${runPrefix}attempts`) ?? "";
+  return {
+    attempts: /^\d{1,9}$/.test(attempts) ? Number(attempts) : null,
+    errorClass: isFromBroker ? null : textOf(`${runPrefix}class`),
+    message: textOf(isFromBroker ? deadLetterHeaders.message : `${runPrefix}message`),
+  };
 }
 
 /**

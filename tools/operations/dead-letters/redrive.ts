@@ -27,7 +27,10 @@ export interface RedriveOptions {
   readonly force?: boolean | undefined;
   /** Aborting it stops after the current batch. */
   readonly signal?: AbortSignal;
-  onWarning(text: string): void;
+  /** There can be a warning for each letter; those have `isAboutLetter`. */
+  onWarning(text: string, isAboutLetter?: boolean): void;
+  /** Decides instead of `force`. If it throws, the letters of that dead-letter topic are not sent. */
+  onObjection?(text: string): void;
 }
 
 /** About one dead-letter topic. */
@@ -122,7 +125,7 @@ class Redrive implements Disposable {
   }
 
   async plan(stretches: readonly Unread[], result: RedriveResult): Promise<void> {
-    const { to, limit, force, signal, execute, onWarning } = this.#options;
+    const { to, limit, force, signal, execute, onWarning, onObjection } = this.#options;
     const origins = new Set<string>();
     for (const unread of stretches) {
       const name = `${unread.topic}-${unread.partition}`;
@@ -148,7 +151,8 @@ class Redrive implements Disposable {
     for (const { name, partitions } of await this.#access.admin.describeTopics(result.to)) {
       this.#partitionCounts.set(name, partitions.length);
       for (const text of await this.#objectionsTo(name, [...origins]))
-        if (force) onWarning(text);
+        if (onObjection) onObjection(text);
+        else if (force) onWarning(text);
         else result.problems.push(`${text}. Add --force to accept that, or choose another topic with --to`);
     }
   }
@@ -192,7 +196,7 @@ class Redrive implements Disposable {
       await sender.send(unread, this.#outgoing(unread, budget, result), (offset, refusal) => {
         if (refusal === null) return void result.sent++;
         hasRefusals = true;
-        this.#options.onWarning(`${unread.topic}-${unread.partition}, offset ${offset}: ${refusal}`);
+        this.#options.onWarning(`${unread.topic}-${unread.partition}, offset ${offset}: ${refusal}`, true);
       });
     if (hasRefusals) result.problems.push("some letters were refused; the next redrive tries them again");
     this.#options.signal?.throwIfAborted();
@@ -242,6 +246,7 @@ class Redrive implements Disposable {
     this.#options.onWarning(
       `${topic}-${partition}, offset ${record.offset}: the letter has no copy of its record, which is no ` +
         `longer at offset ${origin.offset} of ${origin.topic}-${origin.partition}`,
+      true,
     );
   }
 }
