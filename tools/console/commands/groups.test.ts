@@ -1,10 +1,13 @@
 // test: the commands for groups parse as meant, whatever the group id.
 import { expect, test } from "vitest";
 import { parseCommand } from "../../../test/console/parse-command.ts";
-import { deleteGroupCommand, resetCommand } from "./groups.ts";
+import { deleteGroupCommand, redriveCommand, resetCommand } from "./groups.ts";
 
 test.each(["billing", "-x", "a/b", "..", "__proto__", "<b>a b</b>"])("group %s", async (group) => {
   expect((await parseCommand(deleteGroupCommand(group))).operands).toEqual([[group]]);
+  const forced = { operands: [group], flags: { force: true, execute: true } };
+  expect(await parseCommand(redriveCommand(group, true))).toMatchObject(forced);
+  expect((await parseCommand(redriveCommand(group, false))).flags).not.toHaveProperty("force");
   const reset = resetCommand({ group, topic: "-t", partitions: "0,2", to: "latest", value: "" });
   expect(await parseCommand(reset)).toMatchObject({
     operands: [group],

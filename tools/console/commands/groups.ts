@@ -45,6 +45,10 @@ export function deleteGroupCommand(group: string): OttlaCommand {
   return { name: ["group", "delete"], operands: [group] };
 }
 
-export function redriveCommand(group: string): OttlaCommand {
-  return { name: ["group", "redrive"], operands: [group] };
+export function redriveCommand(group: string, isForced: boolean): OttlaCommand {
+  return {
+    name: ["group", "redrive"],
+    operands: [group],
+    flags: [...(isForced ? ["--force"] : []), "--execute"],
+  };
 }

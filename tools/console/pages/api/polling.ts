@@ -29,15 +29,15 @@ export interface PollOptions {
   readonly keepsPrevious?: boolean;
 }
 
-/** `key` must hold everything that the call depends on. */
+/** `key` must hold everything that the call depends on. `signal` is aborted on unmounting. */
 export function usePolled<T>(
   key: readonly unknown[],
-  call: () => Promise<{ json(): Promise<T> }>,
+  call: (context: { readonly signal: AbortSignal }) => Promise<{ json(): Promise<T> }>,
   { everyMs = 2_000, isEnabled = true, keepsPrevious = false }: PollOptions = {},
 ): Polled<T> {
   return useQuery<T>({
     queryKey: key,
-    queryFn: () => json(call()),
+    queryFn: (context) => json(call(context)),
     refetchInterval: everyMs,
     refetchOnWindowFocus: everyMs !== false,
     enabled: isEnabled,

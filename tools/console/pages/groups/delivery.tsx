@@ -1,20 +1,27 @@
 // The parts of the Group page about waiting, delayed, held, failed and deleted records.
 import type { ReactNode } from "react";
-import { redriveCommand } from "../../commands/groups.ts";
-import type { LagRow, LetterCount, ShareDelivery } from "../../server/topics/client-types.ts";
-import { api } from "../api/client.ts";
-import { usePolled } from "../api/polling.ts";
+import type { LagRow, ShareDelivery } from "../../server/topics/client-types.ts";
 import { count, counted } from "../ui/amounts.ts";
-import { Command } from "../ui/command.tsx";
-import { Card, Figure, Figures, Notice } from "../ui/layout.tsx";
-import { TopicLink } from "../ui/links.tsx";
+import { Figure, Figures, Notice } from "../ui/layout.tsx";
 import { type Column, numberColumn } from "../ui/table.tsx";
-import { Text } from "../ui/text.tsx";
+import type { PolledLetters } from "./dead-letters.tsx";
 
-export function DeliveryFigures({ waiting, delayed, held, failed }: ShareDelivery): ReactNode {
-  const figure = (label: string, value: number | null, note: string): ReactNode => (
+/**
+ * Unsent letters are a lower bound, because the broker's count lacks those of older workers and those from
+ * before a reset. While some letters are unknown, a zero proves nothing.
+ */
+function failedText(failed: number | null, unsent: number, { data }: PolledLetters): string {
+  if (unsent > (failed ?? 0)) return `≥ ${count(unsent)}`;
+  const isKnown = data?.data.counts.every((one) => one.problem === null && !one.isPartial);
+  return count(failed === 0 && !isKnown ? null : failed);
+}
+
+export function DeliveryFigures(props: ShareDelivery & { letters: PolledLetters }): ReactNode {
+  const { waiting, delayed, held, failed, letters } = props;
+  const unsent = letters.data?.data.counts.reduce((sum, one) => sum + (one.count ?? 0), 0) ?? 0;
+  const figure = (label: string, value: number | null, note: string, text = count(value)): ReactNode => (
     <Figure label={label} note={value === null ? "not reported" : note}>
-      {count(value)}
+      {text}
     </Figure>
   );
   return (
@@ -22,17 +29,26 @@ export function DeliveryFigures({ waiting, delayed, held, failed }: ShareDeliver
       {figure("Waiting", waiting, "for a worker")}
       {figure("Delayed", delayed, "for a retry, or postponed")}
       {figure("Held", held, "by workers now")}
-      {figure("Failed", failed, "rejected or out of attempts")}
+      {figure("Failed", unsent || failed, "rejected or out of attempts", failedText(failed, unsent, letters))}
     </Figures>
   );
 }
 
-export const deliveryColumns: Column<LagRow>[] = [
-  { ...numberColumn("Waiting", ({ delivery }) => delivery?.waiting), isMinor: true },
-  { ...numberColumn("Delayed", ({ delivery }) => delivery?.delayed), width: 90, isMinor: true },
-  { ...numberColumn("Held", ({ delivery }) => delivery?.held), width: 80, isMinorOnPhones: true },
-  { ...numberColumn("Failed", ({ delivery }) => delivery?.failed), width: 90, isMinorOnPhones: true },
-];
+export function deliveryColumns(letters: PolledLetters): Column<LagRow>[] {
+  const unsent = ({ topic, partition }: LagRow): number =>
+    letters.data?.data.byOrigin[`${topic} ${partition}`] ?? 0;
+  return [
+    { ...numberColumn("Waiting", ({ delivery }) => delivery?.waiting), isMinor: true },
+    { ...numberColumn("Delayed", ({ delivery }) => delivery?.delayed), width: 90, isMinor: true },
+    { ...numberColumn("Held", ({ delivery }) => delivery?.held), width: 80, isMinorOnPhones: true },
+    {
+      ...numberColumn("Failed", (row) => Math.max(row.delivery?.failed ?? 0, unsent(row))),
+      cell: (row) => failedText(row.delivery?.failed ?? null, unsent(row), letters),
+      width: 90,
+      isMinorOnPhones: true,
+    },
+  ];
+}
 
 /** It adds up the partitions, because the group's total is unknown as soon as one of them is. */
 export function DeletedJobs({ partitions }: { partitions: readonly LagRow[] }): ReactNode {
@@ -46,30 +62,5 @@ export function DeletedJobs({ partitions }: { partitions: readonly LagRow[] }): 
       title={`${counted(sum, "unfinished job was", "unfinished jobs were")} deleted.`}
       text={`Raise retention.ms of ${topics}, or add workers.`}
     />
-  );
-}
-
-function amountOf({ count: letters, isPartial, problem }: LetterCount): string {
-  if (problem !== null) return `unknown (${problem})`;
-  return `${isPartial ? "at least " : ""}${count(letters)} not sent back`;
-}
-
-export function DeadLetters({ group }: { group: string }): ReactNode {
-  const { data, error } = usePolled(["dead letters", group], () =>
-    api.read.groups["dead-letters"].$post({ json: { group } }),
-  );
-  const problem = error ?? data?.problem;
-  if (problem)
-    return <Notice tone="warning" title="Dead letters cannot be counted." text={problem.message} />;
-  if (!data?.data.length) return null;
-  return (
-    <Card title="Dead letters">
-      {data.data.map((one) => (
-        <p key={one.topic}>
-          <TopicLink name={one.topic} />: <Text>{amountOf(one)}</Text>
-        </p>
-      ))}
-      {data.data.some((one) => one.count) && <Command command={redriveCommand(group)} />}
-    </Card>
   );
 }

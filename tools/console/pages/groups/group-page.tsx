@@ -14,7 +14,8 @@ import { type Column, numberColumn, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
 import { Kind, Lag, State } from "./cells.tsx";
-import { DeadLetters, DeletedJobs, DeliveryFigures, deliveryColumns } from "./delivery.tsx";
+import { DeadLetters, type PolledLetters } from "./dead-letters.tsx";
+import { DeletedJobs, DeliveryFigures, deliveryColumns } from "./delivery.tsx";
 import { DeleteGroup, ResetOffsets } from "./group-dialogs.tsx";
 
 const tabs = { offsets: "Offsets", members: "Members" };
@@ -23,6 +24,9 @@ export function GroupPage(): ReactNode {
   const [name] = useParameter("name");
   const tab = useTab(tabs);
   const polled = usePolled(["group", name], () => api.read.groups.one.$post({ json: { group: name } }));
+  const letters = usePolled(["dead letters", name], () =>
+    api.read.groups["dead-letters"].$post({ json: { group: name } }),
+  );
   const current = polled.error === null ? polled.data?.data : undefined;
   const actions = current && (
     <>
@@ -70,11 +74,13 @@ export function GroupPage(): ReactNode {
                 {group.coordinatorId === null ? "–" : `Broker ${group.coordinatorId}`}
               </Figure>
             </Figures>
-            {group.delivery && <DeliveryFigures {...group.delivery} />}
-            <DeadLetters group={name} />
+            {group.delivery && <DeliveryFigures {...group.delivery} letters={letters} />}
+            <DeadLetters key={name} group={name} letters={letters} />
             <History {...group} />
             <Tabs tabs={tabs} keep={{ name }} />
-            <Card isFlush>{tab === "offsets" ? <Offsets {...group} /> : <Members {...group} />}</Card>
+            <Card isFlush>
+              {tab === "offsets" ? <Offsets {...group} letters={letters} /> : <Members {...group} />}
+            </Card>
           </>
         )}
       </Loaded>
@@ -117,7 +123,8 @@ const nameOf = ({ instanceId, clientId, memberId }: GroupMember): string =>
   instanceId ?? (clientId || memberId);
 const unknown = <Empty icon="warning" title="The coordinator did not report them" />;
 
-function Offsets({ partitions, memberList, isPartial, delivery }: GroupDetail): ReactNode {
+function Offsets(props: GroupDetail & { letters: PolledLetters }): ReactNode {
+  const { partitions, memberList, isPartial, delivery, letters } = props;
   const names = new Map(memberList.map((member) => [member.memberId, nameOf(member)]));
   const columns: Column<LagRow>[] = [
     { title: "Topic", cell: ({ topic }) => <TopicLink name={topic} />, sortBy: ({ topic }) => topic },
@@ -146,7 +153,7 @@ function Offsets({ partitions, memberList, isPartial, delivery }: GroupDetail): 
     <Table
       label="Offsets"
       // Members share the partitions of a share group.
-      columns={delivery ? [...columns.slice(0, -1), ...deliveryColumns] : columns}
+      columns={delivery ? [...columns.slice(0, -1), ...deliveryColumns(letters)] : columns}
       rows={partitions}
       keyOf={({ topic, partition }) => `${topic} ${partition}`}
       empty={isPartial ? unknown : <Empty title="No committed offsets" />}

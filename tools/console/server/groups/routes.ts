@@ -1,18 +1,13 @@
 // The API of the groups pages. Group ids travel in bodies, because they can be longer than a URL.
 import { Hono } from "hono";
-import { realClientEnv } from "../../../../base/real/client-env.ts";
-import { countDeadLetters } from "../../../operations/dead-letters/backlog.ts";
 import { resetTargets } from "../../commands/groups.ts";
 import type { ConsoleContext } from "../context.ts";
 import { body, list, nullable, object, oneOf, optional, query, text, whole } from "../input.ts";
-import { Sources } from "../source.ts";
 import { keyOf, shownMax, topicName } from "../topics/names.ts";
 import { SharedClients } from "../topics/shared-clients.ts";
+import { DeadLetters } from "./dead-letters.ts";
 import { GroupState } from "./group-state.ts";
 import { applyReset, previewReset } from "./reset.ts";
-
-/** Counting reads the letters. */
-const lettersFreshMs = 10_000;
 
 const group = text();
 const choice = {
@@ -31,11 +26,7 @@ const confirmed = {
 export function groupsRoutes(context: ConsoleContext) {
   const state = context.shared(GroupState);
   const { changer } = context.shared(SharedClients);
-  const access = { env: realClientEnv(), connection: context.options.connection, admin: context.admin };
-  const letters = new Sources(async (groupId) => {
-    const { type, topics } = (await state.details.read(groupId)).data;
-    return await countDeadLetters(access, { groupId, isShare: type === "share", topics });
-  }, lettersFreshMs);
+  const letters = context.shared(DeadLetters);
   return new Hono()
     .get("/groups/list", async (c) => c.json(await state.list.read()))
     .get("/groups/worst", async (c) => c.json(await state.worst.read()))
@@ -61,7 +52,13 @@ export function groupsRoutes(context: ConsoleContext) {
       c.json(await state.details.read(c.req.valid("json").group)),
     )
     .post("/read/groups/dead-letters", body({ group }), async (c) =>
-      c.json(await letters.read(c.req.valid("json").group)),
+      c.json(await letters.list(c.req.valid("json").group)),
+    )
+    .post("/read/groups/redrive", body({ group }), async (c) =>
+      c.json(await letters.plan(c.req.valid("json").group, c.req.raw.signal)),
+    )
+    .post("/groups/redrive", body({ group, accepted: list(text(1_000_000)) }), async (c) =>
+      c.json(await letters.send(c.req.valid("json").group, c.req.valid("json").accepted)),
     )
     .post("/read/groups/reset", body(choice), async (c) =>
       c.json(await previewReset(changer, c.req.valid("json"))),
