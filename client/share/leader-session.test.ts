@@ -98,7 +98,7 @@ describe("a share session", () => {
     script.ranges.push([4, 9]);
     expect(String((await next()).value)).toBe("e");
     await runUntil(world, () => sent("ShareAcknowledge").length === 1);
-    expect(sent("ShareAcknowledge")[0]!.body.topics[0].partitions[0].acknowledgementBatches).toEqual([
+    expect(sent("ShareAcknowledge")[0]!.body.topics[0].partitions[0].acknowledgementBatches).toMatchObject([
       { firstOffset: 5, lastOffset: 9, acknowledgeTypes: [2] },
     ]);
   });

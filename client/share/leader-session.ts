@@ -329,8 +329,8 @@ export class LeaderSession implements FetchCandidate {
       this.#host.fail(new BrokerError("CORRUPT_MESSAGE", `${action}: ${asError(error).message}`));
     }
     this.hadRecords = true;
-    const { stateEpoch, logEpoch, failingRecords } = row;
-    const grant = this.#hasExtensions ? { stateEpoch, logEpoch, failingRecords } : null;
+    const { stateEpoch, logEpoch, failingRecords, otherSuccessMs } = row;
+    const grant = this.#hasExtensions ? { stateEpoch, logEpoch, failingRecords, otherSuccessMs } : null;
     const records = partition.acquire(ranges, read, { start, grant }, () => this.#expired());
     if (records.length > 0) this.#host.acquired(partition, records);
   }

@@ -9,6 +9,12 @@ const delayMs = { min: 1_000, max: 30_000, jitter: 0.2 };
 export class OutageWatch {
   /** The places of the first few jobs that have failed since one last succeeded. */
   readonly #failing = new Set<string>();
+  readonly #isOutdone: () => boolean;
+
+  /** `isOutdone`: other workers succeed, so a job need only wait until one of them can take it. */
+  constructor(isOutdone: () => boolean) {
+    this.#isOutdone = isOutdone;
+  }
 
   succeeded(): void {
     if (this.#failing.size > 0) this.#failing.clear();
@@ -24,6 +30,7 @@ export class OutageWatch {
     job.sparedSinceMs ||= Math.floor(wallMs);
     const ageMs = wallMs - job.sparedSinceMs;
     if (ageMs >= sparedMsMax) return null;
-    return Math.min(delayMs.max, Math.max(delayMs.min, ageMs / 2)) * (1 - delayMs.jitter * draw);
+    const wantedMs = this.#isOutdone() ? 0 : ageMs / 2;
+    return Math.min(delayMs.max, Math.max(delayMs.min, wantedMs)) * (1 - delayMs.jitter * draw);
   }
 }

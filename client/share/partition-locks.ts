@@ -33,6 +33,8 @@ export interface Grant {
   readonly logEpoch: number;
   /** How many different records of the partition had failed since one last succeeded. */
   readonly failingRecords: number;
+  /** How long before the delivery that was, if it was in another member; otherwise -1. */
+  readonly otherSuccessMs: number;
 }
 
 /** The tagged fields of an acknowledgement (proto/kafka/apis/share.ts). */

@@ -8,11 +8,11 @@ import { deadLetter, type FailureChain } from "../run/failure-policy.ts";
 import { FailureTopics } from "../run/retry-topics.ts";
 import { RunClients } from "../run/run-clients.ts";
 import { letterRetention } from "./letter-retention.ts";
-import { OutageWatch } from "./outage-watch.ts";
+import type { OutageWatch } from "./outage-watch.ts";
 import type { ShareFetcher } from "./share-fetcher.ts";
 import type { ShareJob } from "./share-job.ts";
 import type { Subscription } from "./share-membership.ts";
-import { defaultPolicy, type ShareRunSettings } from "./share-options.ts";
+import type { ShareRunSettings } from "./share-options.ts";
 
 type Policy = Pick<ShareRunSettings<never>, "onError" | "shouldRetry">;
 
@@ -34,9 +34,9 @@ export class ShareFailures {
   #warnedMs = Number.NEGATIVE_INFINITY;
 
   /** Throws ClientError INVALID_OPTION if the policy gives its topics invalid names. */
-  constructor(fetcher: ShareFetcher, policy: Policy, names: readonly string[]) {
+  constructor(fetcher: ShareFetcher, policy: Policy, names: readonly string[], outage: OutageWatch | null) {
     this.#fetcher = fetcher;
-    this.outage = policy.onError === defaultPolicy ? new OutageWatch() : null;
+    this.outage = outage;
     this.#clients = new RunClients(fetcher.env, fetcher.settings);
     const { topics, writer } = this.#writerFor(policy.onError);
     const last = policy.onError.stages.at(-1);

@@ -108,7 +108,7 @@ export interface ShareRunOptions<R> {
    * Once this many jobs in a row wait for `retry`, the worker suspects an outage. Until one succeeds, they
    * count towards `concurrency`, apart from one new job per second. This keeps the queue from turning into
    * dead letters, but a long series of bad jobs then delays the good ones behind it. 0 turns it off.
-   * @default 10, but 0 on Ottla without `onError`
+   * @default 10; on Ottla without `onError`, only while other workers succeed
    */
   readonly slowDownAfter?: number | undefined;
   /** Return false for an error that retrying cannot fix. The record then skips `retry` and `retryTopics`. */

@@ -14,12 +14,13 @@ import { WakeSignal } from "../wake-signal.ts";
 import { detached } from "./acquired-records.ts";
 import { FailureBrake } from "./failure-brake.ts";
 import { isExhausted, isLastRun, isSuspect, JobQueue } from "./job-queue.ts";
+import { OutageWatch } from "./outage-watch.ts";
 import type { HeldRecord, Outcome, OutcomeDetails } from "./partition-locks.ts";
 import { processingTimedOut } from "./share-errors.ts";
 import { ShareFailures } from "./share-failures.ts";
 import type { ShareFetcher, ShareReader } from "./share-fetcher.ts";
 import { ShareCall, ShareJob } from "./share-job.ts";
-import type { ShareRunSettings } from "./share-options.ts";
+import { defaultPolicy, type ShareRunSettings } from "./share-options.ts";
 
 /** A first delivery that has not started after this time is released for a free worker. */
 const giveBackAfterMs = 250;
@@ -64,6 +65,8 @@ export class ShareRunner<R> implements ShareReader {
   #alone: ShareJob | null = null;
   /** When records last arrived; null if a handler has ended since. */
   #receivedMs: number | null = null;
+  /** It has the default policy and brake, and a broker that delays jobs. */
+  #sparesFailures = false;
   #isStopping = false;
   #failure: Error | null = null;
 
@@ -73,7 +76,9 @@ export class ShareRunner<R> implements ShareReader {
     this.#settings = settings;
     this.#brake = new FailureBrake(settings.slowDownAfter ?? defaultSlowDownAfter);
     this.#definitions = new Map(topics.map((topic) => [topic.name, topic]));
-    this.failures = new ShareFailures(fetcher, settings, [...this.#definitions.keys()]);
+    const isOutdone = (): boolean => this.#brake.isOutdone(this.#clock.monotonicMs());
+    const outage = settings.onError === defaultPolicy ? new OutageWatch(isOutdone) : null;
+    this.failures = new ShareFailures(fetcher, settings, [...this.#definitions.keys()], outage);
   }
 
   async run(): Promise<void> {
@@ -150,7 +155,7 @@ export class ShareRunner<R> implements ShareReader {
     if (this.#isStopping || this.#isTryingSuspect || this.#alone !== null || this.#isAtLimit) return 0;
     const nowMs = this.#clock.monotonicMs();
     const free = this.#queue.demand(this.#settings.concurrency, this.calls.size, this.#canGiveBack);
-    const demand = this.#paced(this.#brake.limit(free, nowMs), nowMs);
+    const demand = this.#paced(this.#brake.limit(free, nowMs, this.#sparesFailures), nowMs);
     return this.#expectsSuspects ? Math.min(demand, 1) : demand;
   }
 
@@ -200,7 +205,11 @@ export class ShareRunner<R> implements ShareReader {
 
   receive(records: readonly HeldRecord[]): void {
     const nowMs = this.#clock.monotonicMs();
-    this.#brake.received(nowMs);
+    const grant = records[0]?.grant;
+    if (grant !== undefined)
+      this.#sparesFailures =
+        grant !== null && this.failures.outage !== null && this.#settings.slowDownAfter === null;
+    this.#brake.received(nowMs, grant?.otherSuccessMs ?? -1);
     this.#receivedMs = nowMs;
     for (const held of records) {
       const job = this.#admit(held, nowMs);
@@ -393,18 +402,15 @@ export class ShareRunner<R> implements ShareReader {
     this.#fetcher.wake();
     this.#progress.wake();
     const outcome = await this.failures.handle(job, error, this.#beginWait(job));
-    if (this.#feedsBrake(job, outcome) && this.#brake.willRetry(job, job.held.failures > 0)) {
+    const { grant, failures } = job.held;
+    const isFailure = outcome.kind === "retry" && !(outcome.isPostponed && grant !== null);
+    const isBraked = isFailure && this.#brake.willRetry(job, failures > 0, this.#clock.monotonicMs());
+    if (isBraked && !this.#sparesFailures) {
       const { env, settings } = this.#fetcher;
       const text = "jobs keep failing, so this worker takes fewer until one succeeds; see slowDownAfter";
       env.log.warn({ group: settings.groupId, reason: asError(error).message }, text);
     }
     this.#apply(job, outcome);
-  }
-
-  /** The default policy needs no brake where it can spare failures. */
-  #feedsBrake({ held }: ShareJob, outcome: FailureOutcome): boolean {
-    if (outcome.kind !== "retry" || held.grant === null) return outcome.kind === "retry";
-    return !outcome.isPostponed && (this.failures.outage === null || this.#settings.slowDownAfter !== null);
   }
 
   #apply(job: ShareJob, outcome: FailureOutcome): void {

@@ -90,6 +90,7 @@ export class SharePartition implements Synced {
   #nextSyncMs = Number.POSITIVE_INFINITY;
   /** The version at the last delivery that can be reclaimed, and when one was last stored on its own. */
   readonly #held = { version: unknown, storedMs: Number.NEGATIVE_INFINITY };
+  #success: { readonly memberId: string; readonly atMs: number } | null = null;
   #bytes = 0;
 
   constructor(replica: SharedReplica, sync: StateSync, context: ShareContext) {
@@ -186,6 +187,12 @@ export class SharePartition implements Synced {
     return next !== null && next < this.#readableEnd;
   }
 
+  /** How long ago a record last succeeded, if that was in another member; otherwise -1. */
+  otherSuccessMs(memberId: string): number {
+    if (this.#success === null || this.#success.memberId === memberId) return unknown;
+    return Math.ceil(this.#context.clock.monotonicMs() - this.#success.atMs);
+  }
+
   touch(): void {
     this.#usedMs = this.#context.pacedMs();
   }
@@ -258,6 +265,8 @@ export class SharePartition implements Synced {
       throw new BrokerError("INVALID_RECORD_STATE", "the group has share.renew.acknowledge.enable=false");
     const { start } = this.#window!;
     this.#window!.acknowledge(acknowledgements, this.#newLock(member), deliveryCountLimit);
+    if (acknowledgements.some(({ type, isFailure }) => type === acknowledgeType.accept && !isFailure))
+      this.#success = { memberId: member.memberId, atMs: this.#context.clock.monotonicMs() };
     for (const { first, last, type } of acknowledgements) {
       const count = last + 1 - Math.max(first, start);
       if (type === acknowledgeType.accept) this.#context.count("accepted", count);

@@ -2,14 +2,16 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { limits } from "../../base/limits.ts";
+import type { ShareRange } from "../../proto/peer/peer-api.ts";
 import { acknowledgeType } from "../../proto/share.ts";
 import { Selection, type SelectionLimits } from "./selection.ts";
-import { DeliveryWindow, hasFailed, lagOf, type Span } from "./window.ts";
+import { DeliveryWindow, handBack, hasFailed, lagOf, type Span, unknownMember } from "./window.ts";
 
 const { accept, release, reject, renew } = acknowledgeType;
 const attemptsMax = 5;
 const lock = { memberId: "a", deadlineMs: 10 };
-const emptyWindow = () => new DeliveryWindow({ end: 0, failedCount: 0, ranges: [] });
+const emptyWindow = () =>
+  new DeliveryWindow({ end: 0, failedCount: 0, deletedCount: 0, ranges: [], pages: [] });
 const offsetsOf = ({ first, last }: Span) => Array.from({ length: last - first + 1 }, (_, at) => first + at);
 
 type Batch = Span & { readonly isMarker?: boolean };
@@ -129,4 +131,89 @@ it("stops at the span limit behind one unfinished record, but finishes a batch t
 it("takes only a part of a batch with more records than a snapshot may list", () => {
   const spans = deliver(emptyWindow(), [{ first: 0, last: 99_999 }], { isExact: false });
   expect(spans).toMatchObject([{ first: 0, last: limits.shareUnfinishedRecordsMax - 1 }]);
+});
+
+it("keeps delays and attempts through reloads from the pages that were stored", () => {
+  const kind = fc.constantFrom(
+    "fetch",
+    "fetch",
+    "delay",
+    "delay",
+    "accept",
+    "wait",
+    "store",
+    "reload",
+    "delete",
+  );
+  const steps = fc.array(fc.record({ kind, number: fc.nat(40) }), { minLength: 40, maxLength: 150 });
+  const property = fc.property(steps, (script) => {
+    const log = [{ first: 0, last: 199 }];
+    const model = new Map(offsetsOf(log[0]!).map((offset) => [offset, { dueMs: 0, failures: 0 }]));
+    const pages = new Map<number, ShareRange[]>();
+    let window = emptyWindow();
+    let held: number[] = [];
+    let nowMs = 1;
+    let storedRevision = 0;
+    let deletedCount = 0;
+    const store = () => {
+      const snapshot = window.snapshot(storedRevision);
+      for (const { page, ranges } of snapshot.pages) pages.set(page, ranges);
+      storedRevision = window.revision;
+      return { ...snapshot, pages: [...pages].map(([page, ranges]) => ({ page, ranges })) };
+    };
+    for (const { kind, number } of script) {
+      const offset = held[number % held.length];
+      const span = { first: offset!, last: offset! };
+      if (kind === "fetch") {
+        window.resume(nowMs, number + 1, number % 2 === 0);
+        for (const one of deliver(window, log, { recordsMax: number + 1 }))
+          for (const delivered of offsetsOf(one)) {
+            expect(model.get(delivered)!.dueMs).toBeLessThanOrEqual(nowMs);
+            expect([one.failures, one.deliveryCount]).toEqual([model.get(delivered)!.failures, 1]);
+            held.push(delivered);
+          }
+      } else if (kind === "delay" && offset !== undefined) {
+        const next = { dueMs: nowMs + number, failures: model.get(offset)!.failures + 1 };
+        const history = { failures: next.failures, sparedSinceMs: 0 };
+        window.acknowledge([{ ...span, type: handBack, dueMs: next.dueMs, history }], lock, attemptsMax);
+        model.set(offset, next);
+      } else if (kind === "accept" && offset !== undefined) {
+        window.acknowledge([{ ...span, type: accept }], lock, attemptsMax);
+        model.delete(offset);
+      } else if (kind === "wait") nowMs += number;
+      else if (kind === "store") store();
+      else if (kind === "reload") {
+        window = new DeliveryWindow(store(), { reservation: { memberId: unknownMember, deadlineMs: 0 } });
+        held = [];
+        storedRevision = 0;
+      } else if (kind === "delete") {
+        const gone = [...model.keys()].filter((one) => one < number && !held.includes(one));
+        expect(window.skipDeleted(number)).toBe(gone.length);
+        for (const one of gone) model.delete(one);
+        deletedCount += gone.length;
+      }
+      if (kind === "delay" || kind === "accept") held = held.filter((one) => one !== offset);
+      expect(window.start).toBe(Math.min(window.end, ...model.keys()));
+    }
+    const stored = store();
+    const unfinished = [stored, ...stored.pages].flatMap(({ ranges }) => ranges.flatMap(offsetsOf));
+    expect(unfinished.sort((a, b) => a - b)).toEqual([...model.keys()].filter((one) => one < window.end));
+    expect(stored.deletedCount).toBe(deletedCount);
+  });
+  fc.assert(property);
+});
+
+it("clears a record of the delivery that a lost connection cost it, once its member is back", () => {
+  const window = emptyWindow();
+  const log = [{ first: 0, last: 1 }];
+  const own = { ...lock, canReclaim: true };
+  deliver(window, log, {}, own);
+  window.relock("a", (one) => ({ ...one, isOrphan: true }));
+  window.expire(10, attemptsMax);
+  deliver(window, log, { recordsMax: 1 }, { ...lock, memberId: "b" });
+  expect(window.reclaim(log, own)).toMatchObject([{ first: 1, last: 1 }]);
+  expect(window.ranges.map((one) => [one.lock?.memberId, one.deliveryCount])).toEqual([
+    ["b", 1],
+    ["a", 1],
+  ]);
 });

@@ -104,6 +104,7 @@ describe("a handler that pauses before its first mark", () => {
   it("gets it again without that option too, with a warning", async () => {
     expect(await stored(8, (handler) => handler)).toEqual(["abcdef", 1]);
     expect(await stored(8, wrapped)).toEqual(["abcdef", 1]);
+    expect(await stored(8, (handler) => handler.bind({}))).toEqual(["abcdef", 1]);
   });
 
   it("gets batches that it had seemed to finish once it turns out to mark", async () => {
@@ -136,6 +137,7 @@ describe("a handler that pauses before its first mark", () => {
 
 it.each([
   ["takes no context", (handler: Handler) => handler, undefined, "abcdef", 1],
+  ["is bound", (handler: Handler) => handler.bind({}), undefined, "abcdef", 1],
   ["declares it", wrapped, "return", "abcdef", 0],
   ["might mark", wrapped, undefined, "ababcdef", 2],
 ] as const)("a handler that finishes, pauses and %s advances", async (_name, dress, processedOn, ...want) => {

@@ -1,5 +1,7 @@
 // test: a share group skips no job when its topic moves or fails over.
 import { expect, it } from "vitest";
+import { retry } from "../../client/index.ts";
+import { ShareConsumerClient } from "../../client/share/share-consumer.ts";
 import { syncGroups } from "../../tools/operations/mirror/group-sync.ts";
 import { planMirror } from "../../tools/operations/mirror/plan.ts";
 import { everything } from "../../tools/operations/mirror/selection.ts";
@@ -32,8 +34,44 @@ it("delivers the waiting jobs after a failover, although the group starts at the
   await pair.mirrorOnce();
   await pair.failOver();
   expect(await starts(target)).toEqual([1, 0]);
-  expect(pair.messages).toContainEqual(expect.stringContaining("oldest unfinished record on: q"));
   expect(await pair.run((await joined(target)).acquire(1))).toEqual([[1, 1]]);
+});
+
+it("carries a delayed job with its attempts, and none of the finished ones behind it", async () => {
+  const { pair, source, target } = await withQueue();
+  const calls: unknown[] = [];
+  const work = async (cluster: VirtualBrokers, count: number): Promise<void> => {
+    const worker = new ShareConsumerClient(cluster.env, { bootstrap: cluster.bootstrap, groupId: "q" });
+    await worker.subscribe(["t"]);
+    void worker.run({
+      onError: retry({ attempts: 3, retryBackoffMs: 60_000, retryBackoffMaxMs: 60_000, jitter: 0 }),
+      eachRecord: ({ offset }, { attempt }) => {
+        if (calls.push([offset, attempt]) === 1) throw new Error("not yet");
+      },
+    });
+    await cluster.until("the jobs have run", () => calls.length === count);
+    await pair.run(worker.close());
+  };
+  const startedMs = source.env.clock.wallMs();
+  await work(source, 2);
+  await pair.mirrorOnce();
+  await pair.promote();
+  expect(await pair.run(target.admin.listShareGroupOffsets("q"))).toMatchObject([{ lag: 1, delayed: 1 }]);
+  await work(target, 3);
+  expect(calls).toEqual([
+    [1, 1],
+    [2, 1],
+    [1, 2],
+  ]);
+  expect(target.env.clock.wallMs() - startedMs).toBeGreaterThan(60_000);
+  expect(pair.messages.join()).not.toContain("repeat");
+});
+
+it("announces repeats if the target cannot take the unfinished records", async () => {
+  const { pair, target } = await withQueue();
+  await pair.run(target.admin.updateFeatures([{ feature: "metadata.version", level: 7, kind: "downgrade" }]));
+  await pair.mirrorOnce();
+  expect(pair.messages).toContainEqual(expect.stringContaining("oldest unfinished record on: q"));
 });
 
 it("copies no offset beyond the copy, and none once the topic is writable", async () => {

@@ -127,6 +127,23 @@ describeOnClusters("a share consumer", { timeout: 90_000 }, (kind) => {
     expect(reason).toMatchObject({ code: "LOCK_LOST", message: expect.stringContaining("loop was blocked") });
   });
 
+  it("keeps the locks of handlers that block the thread in turn", async () => {
+    await using queue = await open(numbered(6), shortLocks);
+    const starts: string[] = [];
+    const all = Promise.withResolvers<void>();
+    const worker = queue.worker();
+    void worker.run({
+      eachRecord: async ({ value }) => {
+        if (starts.push(value) === 6) all.resolve();
+        // Only Ottla hears from a worker whose handlers all continue in the same turn.
+        if (kind.name === "Ottla") await all.promise;
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
+      },
+    });
+    await queue.accepted(6);
+    expect([starts.length, worker.counts().lost]).toEqual([6, 0]);
+  });
+
   it("skips aborted records and transaction markers, in compressed batches", async () => {
     await using queue = await open([]);
     await using producer = new Producer({

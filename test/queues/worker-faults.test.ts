@@ -1,109 +1,10 @@
-// test: workers on simulated brokers, for what takes long or needs a crash at an exact moment.
+// test: workers on simulated brokers. What needs the broker's delays and reclaimed locks is in bad-day.test.ts.
 import { once } from "node:events";
 import { describe, expect, it } from "vitest";
-import type { ClientEnv } from "../../base/ports/env.ts";
-import { sleep } from "../../base/with-timeout.ts";
-import { ConsumerClient } from "../../client/consumer/consumer.ts";
-import {
-  type AnyTopic,
-  type ClientEvent,
-  type ConsumerRecord,
-  deadLetter,
-  json,
-  retry,
-  retryTopics,
-  type ShareRunOptions,
-  string,
-  topic,
-} from "../../client/index.ts";
-import { ProducerClient } from "../../client/producer/producer.ts";
-import { ShareConsumerClient } from "../../client/share/share-consumer.ts";
-import type { ShareConsumerOptions } from "../../client/share/share-options.ts";
+import { deadLetter, json, retry, retryTopics, topic } from "../../client/index.ts";
 import { answer, framed, textCodec } from "../support/fakes/schema-fixture.ts";
-import { runUntil } from "../support/until.ts";
-import { VirtualBrokers } from "../support/virtual-brokers.ts";
 import { numbered } from "./queue-fixture.ts";
-
-const never = new Promise<never>(() => {});
-const fail = (): Promise<never> => Promise.reject(new Error("it failed"));
-
-async function open(jobs: readonly (string | Uint8Array)[], brokers = 1, settings = {}) {
-  const cluster = await VirtualBrokers.start(brokers, { "offsets.topic.num.partitions": 1, ...settings });
-  const { world, bootstrap, admin } = cluster;
-  const producer = new ProducerClient(cluster.env, { bootstrap });
-  const events: ClientEvent[] = [];
-  const add = (values: typeof jobs) =>
-    cluster.run(
-      producer.sendBatch(values.map((value, at) => ({ topic: "jobs", partition: at % brokers, value }))),
-    );
-  await cluster.run(admin.createTopics([{ name: "jobs", partitions: brokers, replicationFactor: brokers }]));
-  await add(jobs);
-  const until = (holds: () => boolean, withinMs?: number) => runUntil(world, holds, withinMs);
-  const acceptedCount = (): number =>
-    events.flatMap((one) => (one.kind === "recordsAcknowledged" && one.type === "accept" ? one.offsets : []))
-      .length;
-  const consumer = (options: Partial<ShareConsumerOptions<AnyTopic>> = {}, env: ClientEnv = cluster.env) =>
-    new ShareConsumerClient<AnyTopic>(env, {
-      bootstrap,
-      groupId: "workers",
-      topics: [topic("jobs", { value: string() })],
-      offsetReset: "earliest",
-      onEvent: (event) => "topic" in event && events.push(event),
-      ...options,
-    });
-  return {
-    cluster,
-    world,
-    events,
-    add,
-    until,
-    consumer,
-    /** Makes the broker count every release, as Apache Kafka does. */
-    countReleases(): void {
-      const broker = cluster.node(1).running!.broker!;
-      const { shareFetch, shareAcknowledge } = broker;
-      broker.shareFetch = (request, context) => shareFetch({ ...request, handsBack: false }, context);
-      broker.shareAcknowledge = (request, context) =>
-        shareAcknowledge({ ...request, handsBack: false }, context);
-    },
-    work: (ms: number) => sleep(cluster.env.clock, ms),
-    accepted: (count: number, withinMs?: number) => until(() => acceptedCount() >= count, withinMs),
-    start(run: ShareRunOptions<ConsumerRecord<unknown, unknown>>, ...rest: Parameters<typeof consumer>) {
-      const worker = consumer(...rest);
-      void worker.run(run);
-      return worker;
-    },
-    async deadLetters(): Promise<string[]> {
-      const range = new ConsumerClient(cluster.env, { bootstrap }).range({ topic: "jobs-dlq" });
-      return (await cluster.run(Array.fromAsync(range))).map(({ value }) => Buffer.from(value!).toString());
-    },
-  };
-}
-
-/** Restarts the workers that crash until the group has no lag. Returns the jobs that have finished. */
-async function runCrashing(
-  queue: Awaited<ReturnType<typeof open>>,
-  workers: number,
-  jobMs: number,
-  isPoison: (value: unknown) => boolean,
-): Promise<Set<unknown>> {
-  const done = new Set<unknown>();
-  const nodes = numbered(workers).map((id) => queue.world.addNode(`worker${id}`));
-  await queue.cluster.until("all jobs have ended", async () => {
-    for (const node of nodes.filter(({ isUp }) => !isUp)) {
-      const env = node.start();
-      const eachRecord = async ({ value }: { value: unknown }): Promise<void> => {
-        await sleep(env.clock, jobMs);
-        if (!isPoison(value)) return void done.add(value);
-        node.crash({ kind: "process" });
-        await never;
-      };
-      queue.start({ eachRecord }, {}, env);
-    }
-    return (await queue.cluster.admin.listShareGroupOffsets("workers"))[0]?.lag === 0;
-  });
-  return done;
-}
+import { fail, never, open, runCrashing } from "./virtual-queue.ts";
 
 describe("failing jobs", () => {
   it("back off and become dead letters by default, without blocking a handler", async () => {
@@ -201,7 +102,7 @@ describe("failing jobs", () => {
 
   it("survive any number of deployments during the delay of a retry topic", async () => {
     const queue = await open(["flaky"]);
-    queue.countReleases();
+    queue.actLikeKafka();
     const times: number[] = [];
     const onError = retryTopics({ delaysMs: [60_000] }).orElse(deadLetter());
     const eachRecord = () => times.push(queue.cluster.env.clock.monotonicMs()) === 1 && fail();
@@ -248,12 +149,13 @@ describe("a worker", () => {
     const queue = await open(numbered(1_000));
     queue.start({ concurrency: 10, eachRecord: fail });
     queue.start({ concurrency: 30, eachRecord: () => queue.work(1_000) });
-    await queue.accepted(1_000);
-    expect((await queue.deadLetters()).length).toBeLessThan(80);
+    await queue.accepted(1_000, 90_000);
+    expect(await queue.deadLetters()).toEqual([]);
   });
 
   it("does not slow down for bad jobs with slowDownAfter: 0", async () => {
     const queue = await open(numbered(500));
+    queue.actLikeKafka();
     const worker = queue.start({ slowDownAfter: 0, eachRecord: ({ value }) => value !== "499" && fail() });
     await queue.accepted(1, 5_000);
     expect(worker.counts().held).toBe(499);
@@ -285,7 +187,7 @@ describe("a worker", () => {
       eachRecord: ({ value }) => Number(value) < 30 && fail(),
     });
     await queue.accepted(970, 25_000);
-    expect(worker.counts().held).toBe(30);
+    expect([worker.counts().accepted, (await queue.status()).lag]).toEqual([970, 30]);
   });
 
   it("keeps its records through an outage of the schema registry", async () => {
@@ -413,7 +315,7 @@ describe("interrupted jobs", () => {
 
   it("soon run side by side again on their third delivery", async () => {
     const queue = await open(numbered(50));
-    queue.countReleases();
+    queue.actLikeKafka();
     await deploy(queue, 2, 50);
     const worker = queue.start({ concurrency: 50, eachRecord: () => never });
     await queue.until(() => worker.counts().running === 50, 20_000);
@@ -422,7 +324,7 @@ describe("interrupted jobs", () => {
 
   it("are not fetched ahead if that could use their only run", async () => {
     const queue = await open(numbered(1_000), 1, { "group.share.delivery.count.limit": 2 });
-    queue.countReleases();
+    queue.actLikeKafka();
     queue.start({ concurrency: 1, eachRecord: ({ value }) => value === "500" && queue.work(600) });
     await queue.accepted(1_000);
     expect(await queue.deadLetters()).toEqual([]);
@@ -438,8 +340,9 @@ describe("interrupted jobs", () => {
 });
 
 describe("a loop", () => {
-  it("learns that an acknowledgement failed when the same leader restarts", async () => {
-    const { cluster, consumer, events } = await open(["job"]);
+  it("learns that an acknowledgement failed when the same leader restarts, unless it can reclaim", async () => {
+    const { cluster, consumer, events, actLikeKafka } = await open(["job"]);
+    actLikeKafka();
     const loop = consumer().records();
     const { value: record } = await cluster.run(loop.next());
     cluster.node(1).crash({ kind: "process" });

@@ -139,6 +139,7 @@ export const invariants = [
 
   // A shop, through the procedures of the manual.
   "lifetime: a group repeats only what it had not committed, or what a command announced",
+  "lifetime: a postponed job waits, unless a command announced repeats",
   "lifetime: a schema id keeps its meaning",
   "lifetime: no record is repeated, invented or visible after an abort",
   "lifetime: a group skips no record",
@@ -156,6 +157,9 @@ export const invariants = [
   "queues: no record is held twice under one leader",
   "queues: a confirmed accept is never delivered again",
   "queues: a record gets no more attempts than the limit",
+  "queues: a reclaimed record has no other holder",
+  "queues: a delayed record does not come early",
+  "queues: a delayed record keeps its attempts",
   "queues: the start offset never goes back",
   "queues: jobs and dead letters are committed records",
   "queues: every job succeeds, has a dead letter or is deleted",

@@ -179,6 +179,8 @@ export const ShareFetch = defineApi("ShareFetch", {
         field("failingRecords", "int32", "0+; tag 10003"),
         // Unfinished records that were deleted from the log, and that no member has heard of yet.
         field("deletedRecords", "int64", "0+; tag 10004"),
+        // How long ago a record last succeeded, if that was in another member; otherwise -1.
+        field("otherSuccessMs", "int64", "0+; tag 10005; = -1"),
       ]),
     ]),
     nodeEndpoints,

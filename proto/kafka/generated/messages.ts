@@ -2334,6 +2334,7 @@ export interface ShareFetchResponsePartitionData {
   reclaimed: ShareFetchResponseReclaimed[];
   failingRecords: number;
   deletedRecords: number;
+  otherSuccessMs: number;
 }
 
 export interface ShareFetchResponseLeaderIdAndEpoch {

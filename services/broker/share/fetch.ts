@@ -202,7 +202,14 @@ class WaitingFetch {
     for (const [shared, delivery] of deliveries) {
       const { id } = shared.replica;
       takeBacks.set(shared, shared.acquire(delivery.selection, member));
-      Object.assign(results.of(id), { delivery, shared });
+      results.of(id).delivery = delivery;
+      if (member.canReclaim)
+        results.of(id).grant = {
+          stateEpoch: shared.stateEpoch,
+          logEpoch: shared.replica.leaderEpoch,
+          failingRecords: shared.window!.failingCount,
+          otherSuccessMs: shared.otherSuccessMs(member.memberId),
+        };
       // The partitions that were not served come first next time.
       session.partitions.delete(partitionKey(id));
       session.partitions.set(partitionKey(id), id);

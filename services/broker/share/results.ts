@@ -17,14 +17,15 @@ const unknownPartition = {
   code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   message: "there is no such partition",
 };
+const noGrant = { stateEpoch: 0, logEpoch: 0, failingRecords: 0, otherSuccessMs: -1 };
 const noRecords = new Uint8Array(0);
 
 export interface PartitionResult extends PartitionId {
   fetchError: RequestError | null;
   acknowledgeError: RequestError | null;
   delivery: Delivery | null;
-  /** Where the delivery is from. */
-  shared: SharePartition | null;
+  /** The extensions that go with the delivery. */
+  grant: typeof noGrant | null;
   reclaimed: readonly Span[];
   deletedRecords: number;
 }
@@ -60,7 +61,7 @@ export class ShareResults {
         fetchError: null,
         acknowledgeError: null,
         delivery: null,
-        shared: null,
+        grant: null,
         reclaimed: [],
         deletedRecords: 0,
       });
@@ -87,7 +88,7 @@ export class ShareResults {
     const byTopic = Map.groupBy(this.#results.values(), ({ topicId }) => topicId);
     const responses = [...byTopic].map(([topicId, results]) => ({
       topicId,
-      partitions: results.map(({ partition, fetchError, acknowledgeError, delivery, ...more }) => ({
+      partitions: results.map(({ partition, fetchError, acknowledgeError, delivery, grant, ...more }) => ({
         partitionIndex: partition,
         errorCode: fetchError?.code ?? ErrorCode.NONE,
         errorMessage: fetchError?.message ?? null,
@@ -105,9 +106,7 @@ export class ShareResults {
           failures: hasExtensions ? span.failures : 0,
           sparedSinceMs: hasExtensions ? span.sparedSinceMs : 0,
         })),
-        stateEpoch: (hasExtensions && more.shared?.stateEpoch) || 0,
-        logEpoch: (hasExtensions && more.shared?.replica.leaderEpoch) || 0,
-        failingRecords: (hasExtensions && more.shared?.window?.failingCount) || 0,
+        ...(grant ?? noGrant),
         reclaimed: more.reclaimed.map(({ first, last }) => ({ firstOffset: first, lastOffset: last })),
         deletedRecords: more.deletedRecords,
       })),

@@ -8,6 +8,7 @@ import { sleep } from "../../../base/with-timeout.ts";
 import { ConsumerClient } from "../../../client/consumer/consumer.ts";
 import type { ConnectionConfig } from "../../../client/options/connection-options.ts";
 import { ProducerClient } from "../../../client/producer/producer.ts";
+import { retryAfter } from "../../../client/run/failure-policy.ts";
 import { ShareConsumerClient } from "../../../client/share/share-consumer.ts";
 import { json, string } from "../../../client/topics/codecs.ts";
 import { topic } from "../../../client/topics/topic.ts";
@@ -162,11 +163,21 @@ function billing(reads: string, { ledger }: Floor, groupProtocol: "classic" | "c
   return { name: `billing-${reads}`, user: "billing", reads, run };
 }
 
+const postponedMs = 6_000;
+const longJobMs = 3_000;
+
 function mailer({ ledger }: Floor): Application {
   const run = async ({ env, connection, signal }: Process): Promise<void> => {
     await using consumer = new ShareConsumerClient(env, { ...connection, groupId: "mailer", signal });
     await consumer.subscribe(["jobs"]);
-    await consumer.run({ eachRecord: ({ value }) => ledger.handle("jobs", textOf(value)) });
+    await consumer.run({
+      eachRecord: async ({ offset, value }) => {
+        if (offset % 5 === 1 && ledger.postpone(textOf(value), postponedMs)) throw retryAfter(postponedMs);
+        ledger.handle("jobs", textOf(value));
+        // A leader that moves meanwhile must not make the job start again.
+        if (offset % 5 === 2) await sleep(env.clock, longJobMs);
+      },
+    });
   };
   return { name: "mailer", user: "mailer", reads: "jobs", run };
 }

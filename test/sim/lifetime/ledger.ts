@@ -35,6 +35,8 @@ export class Ledger {
   readonly #handledMs = new Map<string, number>();
   /** By topic: records that were handled since then may come again. */
   readonly #repeatsSinceMs = new Map<string, number>();
+  /** By value: when a job that was postponed is due. */
+  readonly #dueMs = new Map<string, number>();
   #auditedMs = 0;
 
   constructor(stage: Stage) {
@@ -78,11 +80,24 @@ export class Ledger {
     ).length;
   }
 
+  /** False if the job has been postponed before. */
+  postpone(value: string, delayMs: number): boolean {
+    if (this.#dueMs.has(value)) return false;
+    this.#dueMs.set(value, this.#stage.nowMs + delayMs);
+    return true;
+  }
+
   handle(topic: string, value: string): void {
     const { checks, nowMs } = this.#stage;
     const earlierMs = this.#handledMs.get(`${topic} ${value}`);
     this.#handledMs.set(`${topic} ${value}`, nowMs);
     try {
+      if (topic === "jobs" && this.#dueMs.has(value))
+        checks.hold(
+          "lifetime: a postponed job waits, unless a command announced repeats",
+          nowMs + 1 >= this.#dueMs.get(value)! || this.#repeatsSinceMs.has(topic),
+          () => `${value} is due at ${this.#dueMs.get(value)}`,
+        );
       checks.hold(
         "lifetime: a group repeats only what it had not committed, or what a command announced",
         earlierMs === undefined || earlierMs >= (this.#repeatsSinceMs.get(topic) ?? Number.POSITIVE_INFINITY),

@@ -14,15 +14,12 @@ import { Site } from "./site.ts";
 type Procedure = (operator: Operator, nodes: number) => Promise<void>;
 
 const readTopics = ["orders", "payments", "jobs"];
-/** A queue forgets its locks when a leader moves (docs/guide/queues.md). */
-const queues = ["jobs"];
 
 // ---- docs/operate/scaling.md ----
 
 async function grow(operator: Operator): Promise<void> {
   const { stage, shop } = operator;
   const { site } = shop;
-  shop.ledger.allowRepeats(queues);
   if (site.nodes.length === 1) {
     await site.start([site.addNode(1), site.addNode(1)]);
     for (const id of [2, 3]) await addVoter(site, id);
@@ -37,7 +34,6 @@ async function drain(operator: Operator): Promise<void> {
   const { stage, shop } = operator;
   const { site } = shop;
   const node = stage.random.pick(site.nodes.slice(3));
-  shop.ledger.allowRepeats(queues);
   await reassign({ stage, site }, (layout) => planDrain(layout, [node.id]));
   site.nodes.splice(site.nodes.indexOf(node), 1);
   await site.stop(node);
@@ -51,8 +47,7 @@ async function drain(operator: Operator): Promise<void> {
 // ---- docs/operate/upgrade.md ----
 
 async function upgrade(operator: Operator): Promise<void> {
-  const { site, ledger } = operator.shop;
-  ledger.allowRepeats(queues);
+  const { site } = operator.shop;
   const controller = site.nodes[0]!.running!.raft.leaderId();
   for (const node of site.nodes.toSorted(
     (one, other) => Number(one.id === controller) - Number(other.id === controller),

@@ -7,7 +7,7 @@ import { AdminClient } from "../../../client/admin/admin.ts";
 import { ConsumerClient } from "../../../client/consumer/consumer.ts";
 import { ClientError } from "../../../client/errors.ts";
 import { ProducerClient } from "../../../client/producer/producer.ts";
-import { deadLetter, retry } from "../../../client/run/failure-policy.ts";
+import { deadLetter, retry, retryAfter } from "../../../client/run/failure-policy.ts";
 import { ShareConsumerClient } from "../../../client/share/share-consumer.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import { deadLetterHeaders } from "../../../proto/share.ts";
@@ -184,7 +184,7 @@ export class QueueLoad {
     random: SeededRandom,
     signal: AbortSignal,
   ): Promise<void> {
-    const { groupId, style, lockMs } = group;
+    const { groupId, style, lockMs, delayMs } = group;
     const { bootstrap } = this.#options;
     await using consumer = new ShareConsumerClient(env, {
       bootstrap,
@@ -204,9 +204,12 @@ export class QueueLoad {
     if (style === "run") {
       await consumer.run({
         concurrency: random.pick([2, 4, 16]),
-        onError: retry({ attempts: 2, retryBackoffMs: 20 }).orElse(deadLetter()),
+        onError: retry({ attempts: 2, retryBackoffMs: delayMs || 20 }).orElse(deadLetter()),
         eachRecord: async (record) => {
-          if (!(await attempt(record))) throw new Error("the job failed");
+          if (await attempt(record)) return;
+          throw delayMs > 0 && random.chance(0.3)
+            ? retryAfter(random.below(delayMs))
+            : new Error("the job failed");
         },
       });
       return;
@@ -214,7 +217,7 @@ export class QueueLoad {
     for await (const record of consumer.records({ fetchRecords: random.pick([3, 10, 50]) }))
       void attempt(record).then((succeeds) => {
         if (succeeds) return record.accept();
-        if (random.chance(0.8)) return record.release();
+        if (random.chance(0.8)) return record.release({ delayMs: random.pick([0, delayMs]) });
         this.#rejected.add(keyOf(groupId, record));
         return record.reject();
       });

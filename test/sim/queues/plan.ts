@@ -16,6 +16,8 @@ export interface QueueGroupPlan {
   readonly windowRecords: number;
   /** Fetches are rounded up to whole batches, as Java's are by default. */
   readonly roundsUp: boolean;
+  /** The longest delay of a retry, a postponed job or a release. */
+  readonly delayMs: number;
 }
 
 export interface QueuePlan {
@@ -39,6 +41,7 @@ export function queuePlanOf(seed: string): QueuePlan | null {
     attemptsMax: random.pick([2, 5, 10]),
     windowRecords: random.pick([100, 100_000]),
     roundsUp: random.chance(0.3),
+    delayMs: random.fork(`delay ${index}`).pick([0, 1_500, 6_000]),
   });
   return {
     partitions: random.pick([1, 1, 2, 4]),

@@ -1,0 +1,280 @@
+// test: outages, deployments and failovers do not turn healthy jobs into dead letters.
+import { describe, expect, it } from "vitest";
+import { sleep } from "../../base/with-timeout.ts";
+import { deadLetter, retry, retryAfter } from "../../client/index.ts";
+import { numbered } from "./queue-fixture.ts";
+import { fail, never, open, runCrashing } from "./virtual-queue.ts";
+
+type Queue = Awaited<ReturnType<typeof open>>;
+
+const slowPolls = { maxWaitMs: 10_000 };
+const hourly = retry({ attempts: 3, retryBackoffMs: 3_600_000, retryBackoffMaxMs: 3_600_000 });
+const nowOf = ({ cluster }: Queue): number => cluster.env.clock.monotonicMs();
+
+describe("with the default policy", () => {
+  it("an outage costs no job, although each of many workers sees few failures", async () => {
+    const queue = await open([]);
+    let isDown = true;
+    for (let left = 10; left > 0; left--) queue.start({ eachRecord: () => isDown && fail() });
+    for (const job of numbered(60)) await queue.add([job]).then(() => queue.world.runFor(700));
+    expect(await queue.status()).toMatchObject({ lag: 60, failed: 0, problem: null });
+    expect(queue.warnings()).toContain("without using up their attempts");
+    isDown = false;
+    await queue.accepted(60, 35_000);
+    expect(await queue.deadLetters()).toEqual([]);
+  });
+
+  it("jobs that keep failing become dead letters after an hour, through a deployment", async () => {
+    const queue = await open(numbered(6), 1, { "group.share.heartbeat.interval.ms": 15_000 });
+    const first = queue.start({ eachRecord: fail }, slowPolls);
+    await queue.world.runFor(3_500_000);
+    await queue.cluster.run(first.close());
+    expect(await queue.status()).toMatchObject({ lag: 6, failed: 0 });
+    queue.start({ eachRecord: fail }, slowPolls);
+    await queue.accepted(6, 200_000);
+    expect(await queue.status()).toMatchObject({ lag: 0, failed: 6 });
+  });
+
+  it("good jobs wait for only one attempt of each bad one before them", async () => {
+    const queue = await open([...numbered(1_000), "good"]);
+    queue.start({ eachRecord: ({ value }) => queue.work(100).then(() => value !== "good" && fail()) });
+    await queue.accepted(1, 8_000);
+  });
+
+  it("a lone bad job does not wait behind a backlog", async () => {
+    const queue = await open(["bad", ...numbered(5_000)]);
+    const worker = queue.start({ eachRecord: ({ value }) => (value === "bad" ? fail() : queue.work(100)) });
+    await queue.until(() => worker.counts().deadLettered === 1, 11_000);
+  });
+});
+
+describe("a delayed job", () => {
+  it("keeps its time and attempts through a deployment and a crash of its broker", async () => {
+    const queue = await open(["bad"]);
+    const calls: number[][] = [];
+    const onError = retry({ attempts: 3, retryBackoffMs: 20_000, retryBackoffMaxMs: 20_000, jitter: 0 });
+    for (const attempts of [1, 2, 3]) {
+      const worker = queue.start({
+        onError: onError.orElse(deadLetter()),
+        eachRecord: (_, { attempt }) => calls.push([attempt, nowOf(queue)]) && fail(),
+      });
+      await queue.until(() => calls.length === attempts && worker.counts().held === 0);
+      await queue.cluster.run(worker.close());
+      if (attempts === 1) expect(await queue.status()).toMatchObject({ waiting: 0, held: 0, delayed: 1 });
+      queue.cluster.node(1).crash({ kind: "process" });
+      queue.cluster.node(1).start();
+    }
+    expect(calls.map(([attempt, atMs]) => [attempt, Math.round((atMs! - calls[0]![1]!) / 5_000)])).toEqual([
+      [1, 0],
+      [2, 4],
+      [3, 8],
+    ]);
+    expect(await queue.deadLetters()).toEqual(["bad"]);
+  });
+
+  it.each([false, true])("spends no attempt on retryAfter (like Kafka: %s)", async (isLikeKafka) => {
+    const queue = await open(["job"]);
+    if (isLikeKafka) queue.actLikeKafka();
+    const attempts: number[] = [];
+    const startedMs = nowOf(queue);
+    const worker = queue.start({
+      onError: deadLetter(),
+      eachRecord: (_, { attempt }) => attempts.push(attempt) < 8 && Promise.reject(retryAfter(5_000)),
+    });
+    await queue.accepted(1);
+    expect([attempts, worker.counts().released]).toEqual([Array(8).fill(1), isLikeKafka ? 0 : 7]);
+    expect(nowOf(queue) - startedMs).toBeGreaterThan(35_000);
+    expect(() => retryAfter(Number.NaN)).toThrow("retryAfter: the delay is NaN");
+  });
+
+  it.each([false, true])("can come from a loop (like Kafka: %s)", async (isLikeKafka) => {
+    const queue = await open(["job"]);
+    if (isLikeKafka) queue.actLikeKafka();
+    const loop = queue.consumer().records();
+    const { value: first } = await queue.cluster.run(loop.next());
+    const startedMs = nowOf(queue);
+    void first.release({ delayMs: 40_000 });
+    const { value: second } = await queue.cluster.run(loop.next());
+    expect([second.deliveryCount, Math.floor((nowOf(queue) - startedMs) / 1_000)]).toEqual([2, 40]);
+  });
+
+  it("holds up its worker only on Apache Kafka, which the worker says", async () => {
+    const queue = await open(numbered(3_000));
+    queue.actLikeKafka();
+    queue.start({ onError: hourly, eachRecord: ({ offset }) => offset % 2 === 0 && fail() });
+    await queue.until(() => queue.warnings().includes("jobs wait for a retry in this worker"));
+  });
+
+  it("is counted when retention overtakes it", async () => {
+    const queue = await open(numbered(4));
+    const worker = queue.start({ onError: hourly, eachRecord: fail });
+    await queue.until(() => worker.counts().released === 4);
+    await queue.cluster.run(queue.cluster.admin.deleteRecords([{ topic: "jobs", partition: 0, before: 3 }]));
+    expect(await queue.status()).toMatchObject({ lag: 1, delayed: 1, deleted: 3 });
+    await queue.until(() => queue.warnings().includes("jobs were deleted before they were finished"));
+    expect(await queue.status()).toMatchObject({ offset: 3, delayed: 1, deleted: 3 });
+  });
+
+  it("is forgotten with a reset, and does not return with its deleted group", async () => {
+    const queue = await open(numbered(40));
+    const { cluster } = queue;
+    for (const forget of [
+      () => cluster.admin.alterShareGroupOffsets("workers", [{ topic: "jobs", partition: 0, offset: 0 }]),
+      () => cluster.admin.deleteGroups(["workers"]),
+    ]) {
+      const worker = queue.start({ eachRecord: () => Promise.reject(retryAfter(3_600_000)) });
+      await queue.until(() => worker.counts().released === 40);
+      await cluster.run(worker.close());
+      await cluster.run<unknown>(forget());
+    }
+    cluster.node(1).crash({ kind: "process" });
+    cluster.node(1).start();
+    await queue.world.runFor(5_000);
+    expect(await cluster.run(cluster.admin.listGroups())).toEqual([]);
+  });
+
+  it("runs at once after a downgrade, instead of being lost", async () => {
+    const queue = await open(numbered(3));
+    const { cluster } = queue;
+    const worker = queue.start({ onError: hourly, eachRecord: (_, { attempt }) => attempt === 1 && fail() });
+    await queue.until(() => worker.counts().released === 3);
+    await cluster.run(worker.close());
+    await cluster.run(
+      cluster.admin.updateFeatures([{ feature: "metadata.version", level: 7, kind: "downgrade" }]),
+    );
+    const groups = cluster.node(1).running!.brokerServer!.groups;
+    await queue.until(() => groups.shardFor("workers").share.find("workers")!.pages.size === 0, 1_000);
+    queue.start({ eachRecord: () => {} });
+    await queue.accepted(3, 10_000);
+  });
+});
+
+it("a partition that delayed jobs have filled says so, and continues when they succeed", async () => {
+  const queue = await open(numbered(2_000), 1, { "ottla.memory.budget.bytes": 2 ** 21 });
+  let isDown = true;
+  queue.start({ eachRecord: () => isDown && Promise.reject(retryAfter(20_000)) });
+  await queue.add(numbered(2_000));
+  await queue.world.runFor(10_000);
+  expect((await queue.status()).problem).toMatch(
+    /\d+ delayed jobs fill the window.*ottla.memory.budget.bytes/,
+  );
+  isDown = false;
+  await queue.accepted(4_000);
+});
+
+describe("a running job", () => {
+  /** Starts two workers, one of which stays free. Returns the offsets that have started. */
+  async function startLongJobs(queue: Queue, jobMs: number): Promise<string[]> {
+    const starts: string[] = [];
+    const eachRecord = ({ value }: { value: unknown }) => starts.push(String(value)) && queue.work(jobMs);
+    queue.start({ concurrency: 6, eachRecord });
+    await queue.until(() => starts.length === 6);
+    queue.start({ eachRecord });
+    await queue.world.runFor(1_000);
+    return starts;
+  }
+
+  it("starts once while the brokers crash in turn", async () => {
+    const queue = await open(numbered(6), 3, { "offsets.topic.replication.factor": 3 });
+    const starts = await startLongJobs(queue, 60_000);
+    for (const id of [1, 2, 3]) {
+      queue.cluster.node(id).crash({ kind: "process" });
+      await queue.world.runFor(5_000);
+      queue.cluster.node(id).start();
+      await queue.world.runFor(10_000);
+    }
+    await queue.accepted(6);
+    expect(starts.sort()).toEqual(numbered(6));
+  });
+
+  it("starts once if its leader falls silent", async () => {
+    const queue = await open(numbered(6), 3, { "offsets.topic.replication.factor": 3 });
+    const starts = await startLongJobs(queue, 40_000);
+    queue.world.fabric.isolate("n2");
+    await queue.accepted(6);
+    expect(starts.sort()).toEqual(numbered(6));
+  });
+
+  it("is not reclaimed after its group was reset", async () => {
+    const queue = await open(["job"]);
+    const { cluster } = queue;
+    const loop = queue.consumer().records();
+    const { value: record } = await cluster.run(loop.next());
+    await cluster.run(loop.return!());
+    await cluster.run(
+      cluster.admin.alterShareGroupOffsets("workers", [{ topic: "jobs", partition: 0, offset: 0 }]),
+    );
+    expect([await cluster.run(record.accept()), (await queue.status()).lag]).toEqual([false, 1]);
+  });
+
+  it("loses no delivery when its worker is killed while it stops", async () => {
+    const queue = await open(["long"]);
+    const node = queue.world.addNode("worker");
+    const counts: number[] = [];
+    for (let stops = 1; stops <= 6; stops++) {
+      const eachRecord = (_: unknown, { deliveryCount }: { deliveryCount: number }) =>
+        counts.push(deliveryCount) && never;
+      const worker = queue.start({ graceMs: 60_000, eachRecord }, {}, node.start());
+      await queue.until(() => counts.length === stops);
+      void worker.close();
+      await queue.world.runFor(1_000);
+      node.crash({ kind: "process" });
+    }
+    expect(counts).toEqual(Array(6).fill(1));
+  });
+
+  it.each([1, 3])("survives a neighbour that crashes each of %d workers after a minute", async (workers) => {
+    const queue = await open(numbered(6));
+    const done = await runCrashing(queue, workers, 61_000, (value) => value === "2", 60_000);
+    expect([done.size, await queue.deadLetters()]).toEqual([5, ["2"]]);
+  });
+
+  it("that has timed out does not start again beside itself", async () => {
+    const queue = await open(["slow"]);
+    const calls: string[] = [];
+    const eachRecord = async (): Promise<void> => {
+      if (calls.push("start") === 1) await sleep(queue.cluster.env.clock, 25_000);
+      calls.push("end");
+    };
+    queue.start({ eachRecord }, { processingTimeoutMs: 10_000 });
+    await queue.accepted(1);
+    expect(calls).toEqual(["start", "end", "start", "end"]);
+    expect(queue.warnings()).toContain("a job has timed out");
+  });
+});
+
+it("long jobs are spread over the idle workers", async () => {
+  const queue = await open([]);
+  const workers = numbered(4).map(() => queue.start({ eachRecord: () => never }));
+  await queue.world.runFor(3_000);
+  await queue.add(numbered(16));
+  await queue.world.runFor(1_000);
+  expect(workers.map((one) => one.counts().running)).toEqual([4, 4, 4, 4]);
+});
+
+it("a worker warns when its group starts at the end of an added topic", async () => {
+  const queue = await open(["early"]);
+  const { cluster } = queue;
+  await cluster.run(cluster.admin.createTopics([{ name: "other", partitions: 1 }]));
+  await cluster.run(
+    cluster.admin.alterShareGroupOffsets("workers", [{ topic: "other", partition: 0, offset: 0 }]),
+  );
+  queue.start({ eachRecord: () => {} }, { offsetReset: undefined });
+  await queue.until(() => queue.warnings().includes("has not read jobs before"));
+});
+
+it.each([
+  ["-1", "-1"],
+  ["2592000000", "2592000000"],
+  ["60000", "604800000"],
+])("a queue with retention.ms=%s gets a dead-letter topic with %s", async (own, expected) => {
+  const queue = await open(["job"]);
+  const { cluster } = queue;
+  await cluster.run(
+    cluster.admin.alterConfigs([{ subject: { type: "topic", name: "jobs" }, set: { "retention.ms": own } }]),
+  );
+  queue.start({ eachRecord: () => {} });
+  await queue.accepted(1);
+  const [letters] = await cluster.run(cluster.admin.describeConfigs([{ type: "topic", name: "jobs-dlq" }]));
+  expect(letters!.configs.find(({ name }) => name === "retention.ms")!.value).toBe(expected);
+});
