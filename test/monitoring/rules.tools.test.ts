@@ -157,6 +157,9 @@ describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () =>
       },
       [],
     ],
+    ["a backlog near its retention", { [queue("retention_ratio")]: () => 0.6 }, ["QueueRetention"]],
+    ["a deleted job", { [queue("deleted_records")]: (minute) => Number(minute > 60) }, ["QueueRetention"]],
+    ["delayed jobs", { [queue("delayed_records")]: () => 5_000, [queue("members")]: () => 1 }, []],
     ["a rejected job", { [queue("failed_records")]: (minute) => Number(minute > 60) }, ["QueueFailing"]],
     [
       "a worker's first dead letter",

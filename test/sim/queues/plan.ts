@@ -33,7 +33,7 @@ export interface QueuePlan {
 export function queuePlanOf(seed: string): QueuePlan | null {
   if (aimOf(seed) !== "queues") return null;
   const random = new SeededRandom(seed).fork("queues");
-  const groupOf = (index: number): QueueGroupPlan => ({
+  const draw = (index: number): QueueGroupPlan => ({
     groupId: `queue-${index}`,
     style: random.pick(["run", "loop"]),
     workers: 2 + random.below(3),
@@ -41,8 +41,13 @@ export function queuePlanOf(seed: string): QueuePlan | null {
     attemptsMax: random.pick([2, 5, 10]),
     windowRecords: random.pick([100, 100_000]),
     roundsUp: random.chance(0.3),
-    delayMs: random.fork(`delay ${index}`).pick([0, 1_500, 6_000]),
+    delayMs: random.fork(`delay ${index}`).pick([0, 1_500, 4_000]),
   });
+  // A delayed record holds up a narrow window for as long as it waits.
+  const groupOf = (index: number): QueueGroupPlan => {
+    const group = draw(index);
+    return group.windowRecords > 100 ? group : { ...group, delayMs: Math.min(group.delayMs, 200) };
+  };
   return {
     partitions: random.pick([1, 1, 2, 4]),
     hasTransactions: random.chance(0.4),
