@@ -66,7 +66,7 @@ describeOnClusters("operating a share group", { timeout: 120_000 }, (kind) => {
     expect((await kafkajs.listGroups()).groups).toContainEqual({ groupId: name, protocolType: "share" });
     expect((await kafkajs.describeGroups([name])).groups).toMatchObject([{ state: "Dead" }]);
     await kafkajs.disconnect();
-    const counts = [waiting, held, failed].map((count) => count ?? "-").join(" +");
+    const counts = [waiting, held, failed, waiting && 0].map((count) => count ?? "-").join(" +");
     const { out } = await command(`group describe ${name}`);
     expect(out).toMatch(new RegExp(`${name} +0 +2 +10 +6 +${counts}\n`));
     expect(out).toContain(`dead letters in ${name}-dlq: 1;`);

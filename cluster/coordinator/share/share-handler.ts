@@ -36,6 +36,7 @@ export class ShareHandler {
   /** Each function stops watching the connection of a member's last heartbeat. */
   readonly #watches = new Map<string, () => void>();
   #timers = new MemberTimers();
+  #mayHavePages = false;
 
   constructor(store: GroupStore, classic: ClassicHandler, context: GroupContext) {
     this.#store = store;
@@ -44,9 +45,11 @@ export class ShareHandler {
   }
 
   load(): void {
-    for (const { groupId, share } of this.#store.groups())
+    for (const { groupId, share } of this.#store.groups()) {
       for (const memberId of share?.members.keys() ?? []) this.#updateTimer(groupId, memberId);
-    this.#context.clock.endOfTurn(() => this.foldPages());
+      if (share?.pages.size) this.#mayHavePages = true;
+    }
+    if (this.#mayHavePages) this.#context.clock.endOfTurn(() => this.foldPages());
   }
 
   unload(): void {
@@ -84,7 +87,7 @@ export class ShareHandler {
 
   /** After a downgrade, an older release may take over, which would take delayed records for finished. */
   foldPages(): void {
-    if (hasShareExtensions(this.#context.image())) return;
+    if (!this.#mayHavePages || hasShareExtensions(this.#context.image())) return;
     for (const { groupId, share } of [...this.#store.groups()]) {
       if (!share?.pages.size) continue;
       for (const at of share.states.values().flatMap((states) => states.values()))
@@ -166,8 +169,10 @@ export class ShareHandler {
     const results = this.#store.proposeWithin(this.#context.settings.offsetsCommitTimeoutMs, (groups) =>
       decideSync(groupId, groups.get(groupId)?.share ?? emptyShareGroup, states),
     );
+    if (states.every(({ pages }) => pages.length === 0)) return results;
+    this.#mayHavePages = true;
     // The leader may not have heard of a downgrade yet.
-    if (states.some(({ pages }) => pages.length > 0)) this.foldPages();
+    this.foldPages();
     return results;
   }
 
