@@ -24,8 +24,9 @@ export const memberIdLengthMax = 36;
 /** The most by which a member with a blocked event loop can prolong its locks. */
 export const busyMsMax = 300_000;
 
-/** This many different records that fail, with no success in between, indicate an outage. */
-export const outageRecordsMin = 5;
+export function partitionKey(at: { readonly topicId: string; readonly partition: number }): string {
+  return `${at.topicId}${at.partition}`;
+}
 
 /** The headers of a dead letter that a broker wrote. All values are text. */
 export const deadLetterHeaders = {

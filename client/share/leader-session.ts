@@ -68,6 +68,8 @@ export class LeaderSession implements FetchCandidate {
   hadRecords = false;
   lastFetchMs = 0;
   reserved = 0;
+  /** By topic: how many records have failed at this broker since one succeeded, as of the last fetch. */
+  readonly failing = new Map<string, number>();
   readonly #host: SessionHost;
   readonly #byKey = new Map<string, PartitionLocks>();
   readonly #backoff: Backoff;
@@ -208,6 +210,7 @@ export class LeaderSession implements FetchCandidate {
   #forgetSession(): void {
     this.#epoch = openingEpoch;
     this.hadRecords = this.#hasNews = false;
+    this.failing.clear();
     for (const partition of this.partitions) partition.isInSession = false;
   }
 
@@ -302,7 +305,9 @@ export class LeaderSession implements FetchCandidate {
       if (locks.length === 0) continue;
       this.#acknowledged(partition, locks, null, row?.acknowledgeErrorCode, row?.acknowledgeErrorMessage);
     }
+    this.failing.clear();
     for (const [partition, row] of rows) {
+      if (row.failingRecords > 0) this.failing.set(partition.topic, row.failingRecords);
       if (row.deletedRecords > 0) {
         const text =
           "jobs were deleted before they were finished; raise the topic's retention, or add workers";
@@ -329,8 +334,8 @@ export class LeaderSession implements FetchCandidate {
       this.#host.fail(new BrokerError("CORRUPT_MESSAGE", `${action}: ${asError(error).message}`));
     }
     this.hadRecords = true;
-    const { stateEpoch, logEpoch, failingRecords, otherSuccessMs } = row;
-    const grant = this.#hasExtensions ? { stateEpoch, logEpoch, failingRecords, otherSuccessMs } : null;
+    const { stateEpoch, logEpoch, otherSuccessMs } = row;
+    const grant = this.#hasExtensions ? { stateEpoch, logEpoch, otherSuccessMs } : null;
     const records = partition.acquire(ranges, read, { start, grant }, () => this.#expired());
     if (records.length > 0) this.#host.acquired(partition, records);
   }
@@ -367,7 +372,7 @@ export class LeaderSession implements FetchCandidate {
       return;
     }
     if (code === ErrorCode.INVALID_RECORD_STATE) {
-      if (locks.every(({ grant }) => grant !== null)) partition.doubt(locks, this.#expired());
+      if (locks.some(({ grant }) => grant !== null)) partition.doubt(locks, this.#expired());
       else partition.loseOldest(locks, this.#expired());
     } else {
       const error = this.#partitionFailed(partition, code, message);

@@ -1,15 +1,20 @@
 // core: tells an outage from a bad job, for the default failure policy. While several different jobs fail and
 // none succeeds, their failures are spared: each job is delayed, but spends no attempt, for up to an hour.
-import { outageRecordsMin } from "../../proto/share.ts";
-import type { ShareJob } from "./share-job.ts";
+import { FailingRecords, outageRecordsMin } from "../../proto/failing-records.ts";
 
 const sparedMsMax = 3_600_000;
-const delayMs = { min: 1_000, max: 30_000, jitter: 0.2 };
+/** The delay grows with the job's age, and with the calls that the failing service has had to bear. */
+const delayMs = { min: 1_000, max: 30_000, perFailure: 20, jitter: 0.2 };
+
+interface WatchedJob {
+  readonly held: { readonly place: string };
+  sparedSinceMs: number;
+}
 
 export class OutageWatch {
-  /** The places of the first few jobs that have failed since one last succeeded. */
-  readonly #failing = new Set<string>();
+  readonly #failing = new FailingRecords();
   readonly #isOutdone: () => boolean;
+  #sparedCount = 0;
 
   /** `isOutdone`: other workers succeed, so a job need only wait until one of them can take it. */
   constructor(isOutdone: () => boolean) {
@@ -17,20 +22,21 @@ export class OutageWatch {
   }
 
   succeeded(): void {
-    if (this.#failing.size > 0) this.#failing.clear();
+    this.#failing.succeeded();
+    this.#sparedCount = 0;
   }
 
-  /** Returns the job's delay, or null if its failure counts. `draw` is uniform in [0, 1). */
-  failed(job: ShareJob, wallMs: number, draw: number): number | null {
-    const { grant, place } = job.held;
-    if (grant === null) return null;
-    if (this.#failing.size < outageRecordsMin) this.#failing.add(place);
-    // The leader's count covers a worker that has just started, or that is one of many.
-    if (Math.max(this.#failing.size, grant.failingRecords) < outageRecordsMin) return null;
+  /**
+   * Returns the job's delay, or null if its failure counts. `leadersCount` is the failing records that the
+   * topic's leaders know of, and `draw` is uniform in [0, 1).
+   */
+  failed(job: WatchedJob, leadersCount: number, wallMs: number, draw: number): number | null {
+    this.#failing.failed(job.held.place, wallMs);
+    if (Math.max(this.#failing.count(wallMs), leadersCount) < outageRecordsMin) return null;
     job.sparedSinceMs ||= Math.floor(wallMs);
     const ageMs = wallMs - job.sparedSinceMs;
     if (ageMs >= sparedMsMax) return null;
-    const wantedMs = this.#isOutdone() ? 0 : ageMs / 2;
+    const wantedMs = this.#isOutdone() ? 0 : Math.max(ageMs / 2, ++this.#sparedCount * delayMs.perFailure);
     return Math.min(delayMs.max, Math.max(delayMs.min, wantedMs)) * (1 - delayMs.jitter * draw);
   }
 }

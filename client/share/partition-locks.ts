@@ -31,9 +31,7 @@ export interface LockStart {
 export interface Grant {
   readonly stateEpoch: number;
   readonly logEpoch: number;
-  /** How many different records of the partition had failed since one last succeeded. */
-  readonly failingRecords: number;
-  /** How long before the delivery that was, if it was in another member; otherwise -1. */
+  /** How long before the delivery a record last succeeded, if that was in another member; otherwise -1. */
   readonly otherSuccessMs: number;
 }
 
@@ -178,7 +176,8 @@ export class PartitionLocks implements SharePartition {
     }
     const held: HeldRecord[] = [];
     const skip = (first: number, last: number, outcome: Outcome): void => {
-      if (first <= last) this.#add(new Lock(this, first, last, delivery)).settle(outcome);
+      // A range could be reclaimed in part, which would be of no use.
+      if (first <= last) this.#add(new Lock(this, first, last, { ...delivery, grant: null })).settle(outcome);
     };
     for (const range of ranges) {
       const { firstOffset, lastOffset } = range;

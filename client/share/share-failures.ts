@@ -73,8 +73,13 @@ export class ShareFailures {
   }
 
   #spare(job: ShareJob, error: unknown): number | null {
-    const { env, settings } = this.#fetcher;
-    const delayMs = this.outage?.failed(job, env.clock.wallMs(), env.random.float()) ?? null;
+    const { env, settings, sessions } = this.#fetcher;
+    if (this.outage === null || job.held.grant === null) return null;
+    const leadersCount = sessions.reduce(
+      (sum, { failing }) => sum + (failing.get(job.partition.topic) ?? 0),
+      0,
+    );
+    const delayMs = this.outage.failed(job, leadersCount, env.clock.wallMs(), env.random.float());
     if (delayMs !== null && env.clock.monotonicMs() - this.#warnedMs >= warningIntervalMs) {
       this.#warnedMs = env.clock.monotonicMs();
       const text = "jobs keep failing and none succeeds, so they are delayed without using up their attempts";

@@ -66,8 +66,8 @@ export class ShareFetcher implements SessionHost {
   leaderless: readonly TopicPartition[] = [];
   isPaused = false;
   fairShare = -1;
-  /** By the origin of their records: handlers that were aborted, and have not ended yet. */
-  readonly overruns = new Map<string, Promise<void>>();
+  /** By the origin of their records: when handlers that still run were aborted, or last cost an attempt. */
+  readonly overruns = new Map<string, number>();
   /** Records whose schemas are being loaded. */
   readonly loading = new Set<readonly HeldRecord[]>();
   readonly #schemas: BoundTopics;
@@ -162,6 +162,7 @@ export class ShareFetcher implements SessionHost {
 
   /** Tells the brokers whether a crash of this process counts against these records. */
   excuse(records: readonly HeldRecord[], isExcused: boolean): void {
+    if (!this.config.mayRenew) return;
     for (const record of records)
       if (record.isOpen && record.grant) record.details = isExcused ? excused : null;
     for (const session of this.sessions) if (session.holdsRecords) session.renewSoon();

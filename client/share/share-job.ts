@@ -1,4 +1,5 @@
 // shell: one record in a run, and the context of each call of its handler.
+import type { Clock } from "../../base/ports/clock.ts";
 import type { Scope } from "../../base/ports/tracing.ts";
 import type { CurrentCall, OffsetClaims } from "../run/current-call.ts";
 import type { RecordOrigin } from "../run/failure-headers.ts";
@@ -53,19 +54,20 @@ export class ShareCall implements ShareContext, CurrentCall {
   readonly deliveryCount: number;
   readonly attempt: number;
   readonly run = noClaims;
-  startedMs: number;
+  readonly startedMs: number;
   /** The handler waits for the consumer to close. */
   isLeaving = false;
   readonly #job: ShareJob;
-  readonly #overruns: Map<string, Promise<void>>;
+  readonly #clock: Clock;
+  readonly #overruns: Map<string, number>;
   #controller: AbortController | null = null;
-  #isRunning = false;
-  #endOverrun: (() => void) | null = null;
+  #isRunning = true;
 
-  constructor(job: ShareJob, nowMs: number, overruns: Map<string, Promise<void>>) {
+  constructor(job: ShareJob, clock: Clock, overruns: Map<string, number>) {
+    this.#clock = clock;
     this.#overruns = overruns;
     this.#job = job;
-    this.startedMs = nowMs;
+    this.startedMs = clock.monotonicMs();
     this.deliveryCount = job.held.deliveryCount;
     this.attempt =
       job.attempts + (job.partition.runTopic.level > 0 ? retryStateOf(job, job.held).attempts : 0);
@@ -89,25 +91,14 @@ export class ShareCall implements ShareContext, CurrentCall {
     return this.#controller?.signal.aborted ?? false;
   }
 
-  /** The end of an aborted handler that still runs the same job, if there is one. */
-  get predecessor(): Promise<void> | undefined {
-    return this.#overruns.size === 0 ? undefined : this.#overruns.get(this.#job.originKey);
-  }
-
-  handlerStarted(): void {
-    this.#isRunning = true;
-  }
-
   handlerEnded(): void {
     this.#isRunning = false;
-    if (this.#endOverrun === null) return;
-    this.#overruns.delete(this.#job.originKey);
-    this.#endOverrun();
+    if (this.isAborted) this.#overruns.delete(this.#job.originKey);
   }
 
   abort(reason: Error): void {
-    if (this.#isRunning && this.#endOverrun === null)
-      this.#overruns.set(this.#job.originKey, new Promise((resolve) => (this.#endOverrun = resolve)));
+    if (this.#isRunning && !this.isAborted)
+      this.#overruns.set(this.#job.originKey, this.#clock.monotonicMs());
     this.#controller ??= new AbortController();
     this.#controller.abort(reason);
   }

@@ -29,8 +29,10 @@ const waitingJobsMax = 1_000;
 const waitingBytesMax = 32 * 1024 * 1024;
 /** Even a run whose time is up waits this long for the dead letter of a last delivery. */
 const rescueMs = 5_000;
-/** A retry that is due this soon stays in the worker, unless many do. */
+/** A retry of the application's own policy stays in the worker if it is due this soon, unless many do. */
 const shortRetryMs = 1_000;
+/** The delay of a job that this worker cannot start yet. */
+const putOffMs = 1_000;
 const defaultSlowDownAfter = 10;
 /** A worker whose jobs are all still running leaves the next ones to the others for a moment. */
 const pacing = { pauseMs: 25, endMs: 250 };
@@ -61,8 +63,10 @@ export class ShareRunner<R> implements ShareReader {
   /** The last record was a suspect, and so the next ones probably are. They are safer at the broker. */
   #expectsSuspects = false;
   #isTryingSuspect = false;
-  /** The job on its last run. No other starts until that has ended. */
-  #alone: ShareJob | null = null;
+  /** The job on its last run, and whether the worker has stopped taking others for it. */
+  #lastRun: { readonly job: ShareJob; isAlone: boolean } | null = null;
+  /** Other jobs get their turn between two last runs. */
+  #nextLastRunMs = 0;
   /** When records last arrived; null if a handler has ended since. */
   #receivedMs: number | null = null;
   /** It has the default policy and brake, and a broker that delays jobs. */
@@ -152,7 +156,7 @@ export class ShareRunner<R> implements ShareReader {
   }
 
   demand(): number {
-    if (this.#isStopping || this.#isTryingSuspect || this.#alone !== null || this.#isAtLimit) return 0;
+    if (this.#isStopping || this.#isTryingSuspect || this.#lastRun?.isAlone || this.#isAtLimit) return 0;
     const nowMs = this.#clock.monotonicMs();
     const free = this.#queue.demand(this.#settings.concurrency, this.calls.size, this.#canGiveBack);
     const demand = this.#paced(this.#brake.limit(free, nowMs, this.#sparesFailures), nowMs);
@@ -236,7 +240,7 @@ export class ShareRunner<R> implements ShareReader {
       held.isEnded ||
       (this.#canGiveBack && held.deliveryCount === 1 && !isBegun && nowMs - receivedMs >= giveBackAfterMs);
     for (const job of this.#queue.remove(isSurplus)) this.#finish(job, "release");
-    if (this.#alone !== null) this.#progress.wake();
+    if (this.#lastRun !== null) this.#progress.wake();
     this.#startJobs();
   }
 
@@ -252,7 +256,7 @@ export class ShareRunner<R> implements ShareReader {
     if (!this.#jobs.delete(job)) return;
     this.#waitingBytes -= job.bytes;
     this.#brake.finished(job, details?.delayMs ? this.#clock.monotonicMs() + details.delayMs : null);
-    if (job === this.#alone) this.#alone = null;
+    if (job === this.#lastRun?.job) this.#lastRun = null;
     job.step = null;
     const { held, failures, sparedSinceMs } = job;
     held.settle(
@@ -272,9 +276,11 @@ export class ShareRunner<R> implements ShareReader {
   }
 
   #enqueue(job: ShareJob): void {
-    if (this.#isStopping || job.held.isEnded || this.#alone !== null) this.#finish(job, "release");
-    else if (this.#isLastRun(job)) void this.#runAlone(job);
-    else this.#queue.add(job, this.#isSuspect(job));
+    if (this.#isStopping || job.held.isEnded || this.#lastRun?.isAlone) this.#finish(job, "release");
+    else if (!this.#isLastRun(job)) this.#queue.add(job, this.#isSuspect(job));
+    else if (this.#lastRun === null && this.#clock.monotonicMs() >= this.#nextLastRunMs)
+      void this.#runAlone(job);
+    else this.#handOn(job);
   }
 
   get #canStart(): boolean {
@@ -314,13 +320,20 @@ export class ShareRunner<R> implements ShareReader {
   async #runAlone(job: ShareJob): Promise<void> {
     const fetcher = this.#fetcher;
     const isCalledOff = (): boolean => this.#isStopping || job.held.isEnded;
-    this.#alone = job;
+    const lastRun = { job, isAlone: false };
+    const running = [...this.calls];
+    const mustWait = running.length > 0 || !this.#canStart;
+    this.#lastRun = lastRun;
+    const text = "a job's workers have crashed, so this one lets its other jobs end, and then runs it alone";
+    fetcher.env.log.warn({ group: fetcher.settings.groupId, job: job.held.place }, text);
+    if (mustWait) fetcher.excuse([job.held], true);
+    // One long job must not keep the worker's other handlers idle.
+    if (mustWait) await this.#until(() => isCalledOff() || !running.some((call) => this.calls.has(call)));
+    if (isCalledOff()) return this.#finish(job, "release");
+    lastRun.isAlone = true;
     for (const other of this.#queue.remove(() => true)) this.#finish(other, "release");
-    if (this.calls.size > 0 || !this.#canStart) {
-      fetcher.excuse([job.held], true);
-      await this.#until(() => isCalledOff() || (this.calls.size === 0 && this.#canStart));
-      if (!isCalledOff()) fetcher.excuse([job.held], false);
-    }
+    await this.#until(() => isCalledOff() || (this.calls.size === 0 && this.#canStart));
+    if (mustWait && !isCalledOff()) fetcher.excuse([job.held], false);
     await fetcher.settled(fetcher.settings.maxWaitMs + giveBackAfterMs);
     if (isCalledOff() || fetcher.isPaused) this.#finish(job, "release");
     else void this.#call(job);
@@ -329,21 +342,21 @@ export class ShareRunner<R> implements ShareReader {
   /** Never rejects. */
   async #call(job: ShareJob): Promise<void> {
     if (job.held.isEnded) return this.#finish(job, "release");
-    const { tracer } = this.#fetcher;
+    const { tracer, overruns } = this.#fetcher;
     job.isBegun = true;
+    const overrunMs = overruns.size === 0 ? undefined : overruns.get(job.originKey);
+    if (overrunMs !== undefined) return this.#putOff(job, overrunMs);
     const record = this.#decode(job);
     if (record === null) return;
     job.attempts++;
     job.hasRun = true;
-    const call = new ShareCall(job, this.#clock.monotonicMs(), this.#fetcher.overruns);
+    const call = new ShareCall(job, this.#clock, overruns);
     job.step = call;
     this.calls.add(call);
     this.#waitingBytes -= job.bytes;
     const handler = (): unknown => withCall(call, () => this.#settings.eachRecord(record as R, call));
     let failure: { error: unknown } | null = null;
     try {
-      if (call.predecessor !== undefined) await this.#awaitPredecessor(call);
-      call.handlerStarted();
       await (tracer?.tracesProcess ? tracer.process(traced(job, record), job, handler) : handler());
     } catch (error) {
       // Awaited so that a series of handlers that throw synchronously cannot overflow the stack.
@@ -354,15 +367,25 @@ export class ShareRunner<R> implements ShareReader {
     this.#startJobs();
   }
 
-  /** The wait can time out like a handler, so a job that hangs for good still uses up its attempts. */
-  async #awaitPredecessor(call: ShareCall): Promise<void> {
-    while (call.predecessor !== undefined && !call.isAborted)
-      await untilAborted(call.signal, call.predecessor, () => {});
-    call.signal.throwIfAborted();
-    // `calls` is in the order of their starts.
-    this.calls.delete(call);
-    call.startedMs = this.#clock.monotonicMs();
-    this.calls.add(call);
+  /**
+   * Puts off a job whose aborted handler still runs here, so that another worker can take it. If none does,
+   * each further timeout costs an attempt, or a handler that hangs for good would keep its job forever.
+   */
+  #putOff(job: ShareJob, sinceMs: number): void {
+    const { overruns, settings } = this.#fetcher;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - sinceMs >= settings.processingTimeoutMs) {
+      overruns.set(job.originKey, nowMs);
+      job.attempts++;
+      job.hasRun = true;
+      void this.#failed(job, processingTimedOut(job.held.place, settings.processingTimeoutMs));
+    } else if (job.held.grant === null) void this.#delay(job, putOffMs / 10);
+    else this.#handOn(job);
+  }
+
+  /** The jitter keeps the job from returning to the same worker each time. */
+  #handOn(job: ShareJob): void {
+    this.#finish(job, "release", { delayMs: Math.ceil(putOffMs * (0.5 + this.#fetcher.env.random.float())) });
   }
 
   /** Again for each attempt, as the last one may have changed the value. Null if there is nothing to call. */
@@ -388,6 +411,7 @@ export class ShareRunner<R> implements ShareReader {
     const nowMs = this.#clock.monotonicMs();
     this.#fetcher.keepLocks(nowMs);
     this.#receivedMs = null;
+    if (job === this.#lastRun?.job) this.#nextLastRunMs = nowMs + Math.min(putOffMs, nowMs - call.startedMs);
     this.#queue.finished(job, nowMs - call.startedMs, failure === null);
     if (failure === null) {
       this.failures.outage?.succeeded();
@@ -398,7 +422,7 @@ export class ShareRunner<R> implements ShareReader {
   }
 
   async #failed(job: ShareJob, error: unknown): Promise<void> {
-    if (job === this.#alone) this.#alone = null;
+    if (job === this.#lastRun?.job) this.#lastRun = null;
     this.#fetcher.wake();
     this.#progress.wake();
     const outcome = await this.failures.handle(job, error, this.#beginWait(job));
@@ -427,9 +451,10 @@ export class ShareRunner<R> implements ShareReader {
   }
 
   #retry(job: ShareJob, { delayMs, isPostponed }: FailureOutcome & { kind: "retry" }): void {
-    const isCounted = job.attempts > job.failures;
+    // The leader has to see the default policy's failures, to recognize an outage.
+    const mayStay = job.attempts > job.failures && this.failures.outage === null;
     job.failures = job.attempts;
-    const isShort = isCounted && delayMs <= shortRetryMs && this.#delayed.size < this.#settings.concurrency;
+    const isShort = mayStay && delayMs <= shortRetryMs && this.#delayed.size < this.#settings.concurrency;
     if (job.held.grant === null || (isShort && !this.#isStopping && !this.#isLastRun(job)))
       void this.#delay(job, delayMs);
     else this.#finish(job, "release", { delayMs: Math.max(1, Math.ceil(delayMs)), isFailure: !isPostponed });

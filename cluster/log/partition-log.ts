@@ -34,7 +34,7 @@ import type {
   SequenceCheck,
   TimestampHit,
 } from "./replica-log.ts";
-import { expiredSegments, isTooOld, mustRoll, retentionUsed } from "./retention.ts";
+import { expiredSegments, isTooOld, mustRoll } from "./retention.ts";
 import { BrokenBatchError, findFollowerAppendProblem, stampBatches } from "./segments/batch-check.ts";
 import type { Segment } from "./segments/segment.ts";
 import {
@@ -408,10 +408,6 @@ export class PartitionLog implements ReplicaLog {
     const deleted = this.#segments.splice(0, Math.max(0, first));
     this.#guard(() => this.#unsynced.deleteSegments(deleted, offset, delayMs));
     this.#directory.rounds.requestInBackground(this);
-  }
-
-  retentionUsed(limits: RetentionLimits, offset: number): number {
-    return retentionUsed(this.#segments, limits, { offset, nowMs: this.folder.env.clock.wallMs() });
   }
 
   startAfterRetention(limits: RetentionLimits, upTo: number, isStuck = false): number {

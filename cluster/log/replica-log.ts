@@ -199,8 +199,8 @@ export interface ReplicaLog {
    * methods, it throws damage and disk errors without failing the directory: that is left to `read`.
    */
   readAhead?(range: ReadAheadRange): BatchesAhead | null;
-  /** How near the record at `offset` is to being deleted: from 0 to 1. */
-  retentionUsed?(limits: RetentionLimits, offset: number): number;
+  /** What retention goes by, oldest first. */
+  readonly segments?: readonly { readonly end: number; readonly size: number; readonly youngestMs: number }[];
   /** First record with timestamp >= `timestamp` below `upTo`; null when there is none. */
   findTimestamp(timestamp: number, options: { upTo: number }): TimestampHit | null;
   /** The record with the largest timestamp below `upTo`. */

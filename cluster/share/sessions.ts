@@ -1,10 +1,11 @@
 // core: the share sessions of a broker, one for each group and member. A session orders the member's
 // requests and remembers its partitions. It ends with the connection that opened it.
+
 import type { MemoryHold } from "../../base/memory-budget.ts";
 import type { CancelSignal } from "../../proto/broker-api.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { PartitionId } from "../../proto/peer/peer-api.ts";
-import { closingEpoch } from "../../proto/share.ts";
+import { closingEpoch, partitionKey } from "../../proto/share.ts";
 
 const sessionBytes = 512;
 const partitionBytes = 160;
@@ -23,7 +24,6 @@ export interface ShareSession extends SessionOwner {
   stopWatching: () => void;
 }
 
-export const partitionKey = ({ topicId, partition }: PartitionId): string => `${topicId}${partition}`;
 const keyOf = ({ groupId, memberId }: SessionOwner): string => `${memberId.length} ${memberId}${groupId}`;
 
 export class ShareSessions {

@@ -7,6 +7,7 @@ import { MemoryHold } from "../../base/memory-budget.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { withTimeout } from "../../base/with-timeout.ts";
 import { BrokerError } from "../../proto/errors.ts";
+import { FailingRecords } from "../../proto/failing-records.ts";
 import type { ShareQuery, ShareStatus } from "../../proto/peer/peer-api.ts";
 import { PacedClock } from "../coordinator/shard/paced-clock.ts";
 import { replacedState, unknown } from "../coordinator/share/states.ts";
@@ -34,6 +35,7 @@ export const unknownStatus: ShareStatus = {
 interface LedGroup {
   readonly sync: StateSync;
   readonly partitions: Map<SharedReplica, SharePartition>;
+  readonly failing: Map<Uuid, FailingRecords>;
 }
 
 export class ShareLeader {
@@ -50,11 +52,14 @@ export class ShareLeader {
     const counter = metrics.counter("ottla_share_records_total", help, ["event"]);
     // Fetch sessions are only a cache, so they give way in the share that both use.
     const hold = new MemoryHold(memory.of.sessions);
+    const delays = { hold: new MemoryHold(hold.share), windows: 0 };
     this.#clock = new PacedClock(deps.clock, () => this.#sweep());
     this.#context = {
       ...deps,
       hold,
-      lacksMemory: () => hold.bytes >= hold.share.bytes,
+      delays,
+      // One group's outage must not stop the others, so its delayed records never take the other half.
+      lacksMemory: () => hold.bytes + Math.min(delays.hold.bytes, hold.share.bytes / 2) >= hold.share.bytes,
       pacedMs: () => this.#clock.nowMs,
       count: (event, records) => {
         if (records > 0) counter.add(records, { event });
@@ -101,10 +106,13 @@ export class ShareLeader {
     const group: LedGroup = this.#groups.get(groupId) ?? {
       sync: new StateSync(groupId, this.#context),
       partitions: new Map(),
+      failing: new Map(),
     };
     this.#groups.set(groupId, group);
     group.partitions.get(replica)?.end();
-    const opened = new SharePartition(replica, group.sync, this.#context);
+    const failing = group.failing.get(replica.id.topicId) ?? new FailingRecords();
+    group.failing.set(replica.id.topicId, failing);
+    const opened = new SharePartition(replica, group.sync, this.#context, failing);
     group.partitions.set(replica, opened);
     return opened;
   }

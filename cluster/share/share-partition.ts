@@ -5,6 +5,7 @@
 // from other members for a few seconds, and the stored state tells the next leader which those are.
 import { sleep } from "../../base/with-timeout.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
+import type { FailingRecords } from "../../proto/failing-records.ts";
 import type { ShareState, ShareSyncResult } from "../../proto/peer/peer-api.ts";
 import { acknowledgeType } from "../../proto/share.ts";
 import { newShareState, unknown } from "../coordinator/share/states.ts";
@@ -44,8 +45,6 @@ const rangeBytes = 160;
 const reclaimMs = { disconnected: 2_000, reserved: 5_000 };
 /** A delivery alone causes a write to the coordinator at most this often. */
 const heldStoreMs = 100;
-/** Once half the memory of share groups is in use, a partition with this many delayed records takes no more. */
-const delayedRecordsLow = 500;
 
 export type Member = Pick<Lock, "memberId" | "canReclaim">;
 
@@ -66,6 +65,8 @@ export interface Delivery {
 
 export class SharePartition implements Synced {
   readonly replica: SharedReplica;
+  /** Shared by the topic's partitions that this broker leads for the group. */
+  readonly failing: FailingRecords;
   /** Records that were deleted before they were finished, and that no member has been told of. */
   unreportedCount = 0;
   readonly #context: ShareContext;
@@ -92,15 +93,17 @@ export class SharePartition implements Synced {
   readonly #held = { version: unknown, storedMs: Number.NEGATIVE_INFINITY };
   #success: { readonly memberId: string; readonly atMs: number } | null = null;
   #bytes = 0;
+  #delayedBytes = 0;
 
-  constructor(replica: SharedReplica, sync: StateSync, context: ShareContext) {
+  constructor(replica: SharedReplica, sync: StateSync, context: ShareContext, failing: FailingRecords) {
     this.replica = replica;
+    this.failing = failing;
     this.#sync = sync;
     this.#context = context;
     this.#reader = new DeliveryReader(replica, context);
     this.#base = { ...newShareState(replica.id, unknown, unknown), leaderEpoch: replica.leaderEpoch };
     this.#usedMs = context.pacedMs();
-    this.#setBytes(baseBytes);
+    this.#setBytes(baseBytes, 0);
     sync.request(this);
   }
 
@@ -161,8 +164,9 @@ export class SharePartition implements Synced {
 
   /** Without memory, a window takes one batch at a time. */
   get #spanMax(): number {
-    const { lacksMemory, hold } = this.#context;
-    const hasItsPart = this.#window!.delayed.size >= delayedRecordsLow && hold.bytes >= hold.share.bytes / 2;
+    const { lacksMemory, delays } = this.#context;
+    const bytesMax = delays.hold.share.bytes / 2;
+    const hasItsPart = delays.hold.bytes >= bytesMax && this.#delayedBytes * delays.windows >= bytesMax;
     return hasItsPart || lacksMemory() ? 1 : this.#settings.recordLocksMax;
   }
 
@@ -265,9 +269,13 @@ export class SharePartition implements Synced {
       throw new BrokerError("INVALID_RECORD_STATE", "the group has share.renew.acknowledge.enable=false");
     const { start } = this.#window!;
     this.#window!.acknowledge(acknowledgements, this.#newLock(member), deliveryCountLimit);
-    if (acknowledgements.some(({ type, isFailure }) => type === acknowledgeType.accept && !isFailure))
-      this.#success = { memberId: member.memberId, atMs: this.#context.clock.monotonicMs() };
-    for (const { first, last, type } of acknowledgements) {
+    const nowMs = this.#context.clock.monotonicMs();
+    for (const { first, last, type, isFailure } of acknowledgements) {
+      if (isFailure) this.failing.failed(`${this.replica.id.partition} ${first}`, nowMs);
+      else if (type === acknowledgeType.accept) {
+        this.failing.succeeded();
+        this.#success = { memberId: member.memberId, atMs: nowMs };
+      }
       const count = last + 1 - Math.max(first, start);
       if (type === acknowledgeType.accept) this.#context.count("accepted", count);
       if (type === acknowledgeType.release || type === handBack) this.#context.count("released", count);
@@ -353,6 +361,7 @@ export class SharePartition implements Synced {
     if (sent.stateEpoch !== unknown) {
       if (error === null) this.#storedVersion = sent.version;
       else this.end(error);
+      if (sent.pages.length > 0) this.#base = { ...this.#base, baseVersion: sent.version };
     } else if (this.isCurrent) this.#loadError = error ?? this.#load(loaded[0]!);
     if (wasLoading) this.#notify();
     this.#nextSyncMs = this.#context.pacedMs() + (this.#window === null ? retryMs : confirmMs);
@@ -381,6 +390,7 @@ export class SharePartition implements Synced {
       ...state,
       ranges: [],
       pages: [],
+      baseVersion: state.pages.length > 0 ? version : 0,
       logEpoch: leaderEpoch,
       version: version + Number(isChanged),
     };
@@ -482,19 +492,23 @@ export class SharePartition implements Synced {
   end(error?: BrokerError): void {
     this.#endError ??= error ?? new BrokerError("NOT_LEADER_OR_FOLLOWER", "the partition has a new leader");
     this.#reader.dropCache();
-    this.#setBytes(0);
+    this.#setBytes(0, 0);
     for (const { settle } of this.#waiters.splice(0)) settle(this.#endError);
     this.#notify();
   }
 
   #measure(): void {
     const { ranges, delayed } = this.#window!;
-    this.#setBytes(baseBytes + rangeBytes * (ranges.length + delayed.size));
+    this.#setBytes(baseBytes + rangeBytes * ranges.length, rangeBytes * delayed.size);
   }
 
-  #setBytes(bytes: number): void {
-    this.#context.hold.add(bytes - this.#bytes);
+  #setBytes(bytes: number, delayedBytes: number): void {
+    const { hold, delays } = this.#context;
+    hold.add(bytes - this.#bytes);
+    delays.hold.add(delayedBytes - this.#delayedBytes);
+    delays.windows += Math.sign(delayedBytes) - Math.sign(this.#delayedBytes);
     this.#bytes = bytes;
+    this.#delayedBytes = delayedBytes;
   }
 
   #warn(fields: Readonly<Record<string, string | number>>, text: string): void {

@@ -13,7 +13,7 @@
 import { limits } from "../../base/limits.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { ShareRange, ShareState } from "../../proto/peer/peer-api.ts";
-import { acknowledgeType, outageRecordsMin } from "../../proto/share.ts";
+import { acknowledgeType } from "../../proto/share.ts";
 import { DelayedRecords } from "./delayed-records.ts";
 
 /** The numbers are stored. Rejected and exhausted records have failed, and await their dead letters. */
@@ -73,8 +73,8 @@ interface LoadOptions {
   readonly reservation?: Lock | null;
 }
 
-/** While new records wait, it takes this many accepted records to give a due one its turn. */
-const acceptsPerRetry = 2;
+/** While new records wait, it takes this many outcomes of other records to give a due one its turn. */
+const outcomesPerRetry = 2;
 const fresh = { state: available, deliveryCount: 0, failures: 0, dueMs: 0, sparedSinceMs: 0, isHeld: false };
 
 export const sizeOf = ({ first, last }: Span): number => last - first + 1;
@@ -125,8 +125,6 @@ export class DeliveryWindow {
   #nextDeadlineMs = Number.POSITIVE_INFINITY;
   #revision = 0;
   #retryTurns = 1;
-  /** The first few offsets that have failed since a record last succeeded. */
-  readonly #failing = new Set<number>();
 
   constructor(state: WindowSnapshot, { validEnd = state.end, reservation = null }: LoadOptions = {}) {
     this.#end = Math.min(state.end, validEnd);
@@ -162,10 +160,6 @@ export class DeliveryWindow {
   /** In the ranges, and not held. */
   get waitingCount(): number {
     return this.#recordCount - this.#heldCount;
-  }
-
-  get failingCount(): number {
-    return this.#failing.size;
   }
 
   /** Rises with each change that has to be stored. Acquiring and renewing do not have to be. */
@@ -214,8 +208,8 @@ export class DeliveryWindow {
   }
 
   /**
-   * Makes up to `count` due records available. They take turns with other waiting records, and get no turns
-   * while nothing succeeds. Bad jobs thus cannot keep the workers from the good ones behind them.
+   * Makes up to `count` due records available. They take turns with other waiting records, and get none from
+   * failures that spend no attempt. Bad jobs thus cannot keep the workers from the good ones behind them.
    */
   resume(nowMs: number, count: number, othersWait: boolean): void {
     if (this.delayed.nextDueMs > nowMs || this.availableFrom(0)?.dueMs) return;
@@ -307,33 +301,29 @@ export class DeliveryWindow {
   acknowledge(acknowledgements: readonly Acknowledgement[], lock: Lock, attemptsMax: number): void {
     for (const span of acknowledgements) this.#requireHeld(span, lock.memberId);
     this.#edit(acknowledgements, (part, acknowledgement) => {
-      const { type, isExcused, isFailure } = acknowledgement;
+      const { type, isExcused, isFailure, history } = acknowledgement;
       if (type === acknowledgeType.renew) return { ...part, lock: isExcused ? { ...lock, isExcused } : lock };
       this.#revision++;
+      if (type !== handBack || (isFailure && !history?.sparedSinceMs))
+        this.#retryTurns += sizeOf(part) / outcomesPerRetry;
       if (type === handBack || type === acknowledgeType.release)
         return this.#returned(part, acknowledgement, attemptsMax);
       if (type === acknowledgeType.reject) return this.#failed(part, rejected);
       if (isFailure) this.#failedCount += sizeOf(part);
-      else if (type === acknowledgeType.accept) {
-        this.#retryTurns += sizeOf(part) / acceptsPerRetry;
-        if (this.#failing.size > 0) this.#failing.clear();
-      }
       return null;
     });
   }
 
   /** Null if the records are now delayed. */
   #returned(part: Range, acknowledgement: Acknowledgement, attemptsMax: number): Range | null {
-    const { type, dueMs, history, isFailure } = acknowledgement;
+    const { type, dueMs, history } = acknowledgement;
     const range = {
       ...(type === handBack ? undelivered(part) : this.#released(part, attemptsMax)),
       ...history,
     };
     if (!dueMs || hasFailed(range)) return range;
-    for (let at = part.first; isFailure && at <= part.last && this.#failing.size < outageRecordsMin; at++)
-      this.#failing.add(at);
     // A run that has ended without a crash clears the records of earlier ones.
-    const deliveryCount = type === handBack ? 0 : range.deliveryCount;
+    const deliveryCount = type === handBack && history ? 0 : range.deliveryCount;
     this.delayed.add(storedOf({ ...range, dueMs, deliveryCount }), this.#revision);
     return null;
   }

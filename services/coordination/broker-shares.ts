@@ -7,6 +7,7 @@ import type { GroupCoordinator } from "../../cluster/coordinator/group-coordinat
 import { coordinatorPartition } from "../../cluster/coordinator/shard/coordinator-topic.ts";
 import { unknown } from "../../cluster/coordinator/share/states.ts";
 import type { RetentionLimits } from "../../cluster/log/replica-log.ts";
+import { retentionUsed } from "../../cluster/log/retention.ts";
 import { findTopic } from "../../cluster/metadata/image.ts";
 import { offsetsTopic } from "../../cluster/metadata/internal-topics.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
@@ -158,7 +159,10 @@ export class BrokerShares implements ShareCalls {
     const offset = Math.max(start, status.logStartOffset);
     if (!replica?.isLeader || start < 0) return 0;
     const { deletes, ...limits } = this.#options.retention(replica.id.topicName);
-    return deletes ? Math.round(100 * (replica.log.retentionUsed?.(limits, offset) ?? 0)) : 0;
+    const nowMs = this.#options.clock.wallMs();
+    return deletes
+      ? Math.round(100 * retentionUsed(replica.log.segments ?? [], limits, { offset, nowMs }))
+      : 0;
   }
 
   async appendDeadLetters({

@@ -1,7 +1,7 @@
 // test: outages, deployments and failovers do not turn healthy jobs into dead letters.
 import { describe, expect, it } from "vitest";
 import { sleep } from "../../base/with-timeout.ts";
-import { deadLetter, retry, retryAfter } from "../../client/index.ts";
+import { deadLetter, retry, retryAfter, string, topic } from "../../client/index.ts";
 import { numbered } from "./queue-fixture.ts";
 import { fail, never, open, runCrashing } from "./virtual-queue.ts";
 
@@ -9,6 +9,7 @@ type Queue = Awaited<ReturnType<typeof open>>;
 
 const slowPolls = { maxWaitMs: 10_000 };
 const hourly = retry({ attempts: 3, retryBackoffMs: 3_600_000, retryBackoffMaxMs: 3_600_000 });
+const readerOf = (name: string) => ({ topics: [topic(name, { value: string() })] });
 const nowOf = ({ cluster }: Queue): number => cluster.env.clock.monotonicMs();
 
 describe("with the default policy", () => {
@@ -22,6 +23,36 @@ describe("with the default policy", () => {
     isDown = false;
     await queue.accepted(60, 35_000);
     expect(await queue.deadLetters()).toEqual([]);
+  });
+
+  it("an outage costs no job when the failures are spread over the partitions and brokers", async () => {
+    const queue = await open([], 3);
+    const { cluster } = queue;
+    await cluster.run(cluster.admin.createTopics([{ name: "mail", partitions: 12 }]));
+    const workers = numbered(8).map(() => queue.start({ eachRecord: fail }, readerOf("mail")));
+    await queue.world.runFor(8_000);
+    for (let sent = 0; sent < 20; sent++) {
+      await queue.send("mail", sent % 12, ["job"]);
+      await queue.world.runFor(1_000);
+    }
+    expect(workers.filter((one) => one.counts().deadLettered > 0)).toEqual([]);
+  });
+
+  it("bad jobs that come one by one do not add up to an outage", async () => {
+    const queue = await open([], 1, { "group.share.heartbeat.interval.ms": 15_000 });
+    const worker = queue.start({ eachRecord: fail }, slowPolls);
+    for (let sent = 1; sent <= 5; sent++) {
+      await queue.add(["bad"]);
+      await queue.until(() => worker.counts().deadLettered === sent, 15_000);
+      if (sent === 4) await queue.world.runFor(600_000);
+    }
+  });
+
+  it("a failing service gets few calls for each job of a backlog", async () => {
+    const queue = await open(numbered(2_000));
+    const worker = queue.start({ eachRecord: () => queue.work(5).then(fail) });
+    await queue.world.runFor(30_000);
+    expect(worker.counts().retried).toBeLessThan(5_000);
   });
 
   it("jobs that keep failing become dead letters after an hour, through a deployment", async () => {
@@ -98,6 +129,52 @@ describe("a delayed job", () => {
     expect([second.deliveryCount, Math.floor((nowOf(queue) - startedMs) / 1_000)]).toEqual([2, 40]);
   });
 
+  it("gets its turn behind a backlog in which everything fails", async () => {
+    const queue = await open(numbered(3_000));
+    const onError = retry({ attempts: 3, retryBackoffMs: 2_000 }).orElse(deadLetter());
+    const worker = queue.start({ onError, eachRecord: fail });
+    await queue.until(() => worker.counts().deadLettered > 0, 15_000);
+  });
+
+  it("is not lost with the tail of __consumer_offsets", async () => {
+    const queue = await open([], 3, { "offsets.topic.replication.factor": 2, "min.insync.replicas": 1 });
+    const { cluster, world } = queue;
+    const { admin } = cluster;
+    const done = new Set<unknown>();
+    const postponed = new Set<unknown>();
+    queue.start({
+      eachRecord: ({ value }) => {
+        if (value === "quick" || postponed.has(value)) return void done.add(value);
+        postponed.add(value);
+        throw retryAfter(90_000);
+      },
+    });
+    await queue.send("jobs", 0, ["quick"]);
+    await queue.accepted(1);
+    await cluster.run(
+      admin.alterPartitionReassignments([
+        { topic: "__consumer_offsets", partition: 0, replicas: [2, 3] },
+        { topic: "jobs", partition: 0, replicas: [1] },
+      ]),
+    );
+    await cluster.until("moved", async () => (await admin.listPartitionReassignments()).length === 0);
+    cluster.node(3).crash({ kind: "process" });
+    await world.runFor(20_000);
+    await queue.send("jobs", 0, numbered(5));
+    await world.runFor(3_000);
+    cluster.node(2).crash({ kind: "process" });
+    cluster.node(3).start();
+    await world.runFor(15_000);
+    await cluster.run(admin.electLeaders({ election: "unclean" }));
+    await queue.send("jobs", 0, ["quick"]);
+    await world.runFor(15_000);
+    cluster.node(2).start();
+    await world.runFor(5_000);
+    cluster.node(1).crash({ kind: "process" });
+    cluster.node(1).start();
+    await queue.until(() => done.size === 6, 100_000);
+  });
+
   it("holds up its worker only on Apache Kafka, which the worker says", async () => {
     const queue = await open(numbered(3_000));
     queue.actLikeKafka();
@@ -160,6 +237,17 @@ it("a partition that delayed jobs have filled says so, and continues when they s
   );
   isDown = false;
   await queue.accepted(4_000);
+});
+
+it("one group's delayed jobs leave memory for the other groups", async () => {
+  const queue = await open(["job"], 1, { "ottla.memory.budget.bytes": 2 ** 23 });
+  await queue.cluster.run(queue.cluster.admin.createTopics([{ name: "bulk", partitions: 3 }]));
+  for (const partition of [0, 1, 2]) await queue.send("bulk", partition, numbered(1_000));
+  const eachRecord = (): Promise<never> => Promise.reject(retryAfter(3_600_000));
+  queue.start({ eachRecord }, { ...readerOf("bulk"), groupId: "bulk" });
+  await queue.world.runFor(5_000);
+  queue.start({ eachRecord: () => {} });
+  await queue.accepted(1, 5_000);
 });
 
 describe("a running job", () => {
@@ -240,6 +328,58 @@ describe("a running job", () => {
     await queue.accepted(1);
     expect(calls).toEqual(["start", "end", "start", "end"]);
     expect(queue.warnings()).toContain("a job has timed out");
+  });
+
+  it("that hangs goes to another worker", async () => {
+    const queue = await open(["hangs"]);
+    let calls = 0;
+    const eachRecord = (): unknown => ++calls === 1 && never;
+    for (const _ of numbered(3)) queue.start({ eachRecord }, { processingTimeoutMs: 20_000 });
+    await queue.accepted(1, 35_000);
+    expect(calls).toBe(2);
+  });
+
+  it("that hangs in the only worker blocks no other, and ends as a dead letter", async () => {
+    const queue = await open(["hangs"]);
+    const eachRecord = ({ value }: { value: unknown }): unknown => value === "hangs" && never;
+    queue.start({ concurrency: 1, eachRecord }, { processingTimeoutMs: 10_000 });
+    await queue.world.runFor(13_000);
+    await queue.add(["quick"]);
+    await queue.accepted(1, 1_000);
+    await queue.accepted(2, 50_000);
+    expect(await queue.deadLetters()).toEqual(["hangs"]);
+  });
+
+  it("does not idle its worker while another job waits there for its last run", async () => {
+    const queue = await open(["suspect"]);
+    const node = queue.world.addNode("worker");
+    const starts: unknown[] = [];
+    const eachRecord = ({ value }: { value: unknown }) => starts.push(value) && value !== "quick" && never;
+    queue.start({ concurrency: 1, eachRecord }, {}, node.start());
+    await queue.until(() => starts.length === 1);
+    node.crash({ kind: "process" });
+    queue.start({ concurrency: 1, eachRecord }, {}, node.start());
+    await queue.until(() => starts.length === 2);
+    queue.start({ eachRecord });
+    await queue.add(["long"]);
+    await queue.until(() => starts.length === 3);
+    node.crash({ kind: "process" });
+    await queue.until(() => queue.warnings().includes("runs it alone"));
+    await queue.add(["quick"]);
+    await queue.accepted(1, 1_000);
+    expect(starts).toEqual(["suspect", "suspect", "long", "quick"]);
+  });
+
+  it("finishes during a shutdown in a group that forbids renewals", async () => {
+    const queue = await open(["job"]);
+    const set = { "share.renew.acknowledge.enable": "false" };
+    await queue.cluster.run(
+      queue.cluster.admin.alterConfigs([{ subject: { type: "group", name: "workers" }, set }]),
+    );
+    const worker = queue.start({ eachRecord: () => queue.work(3_000) });
+    await queue.until(() => worker.counts().running === 1);
+    await queue.cluster.run(worker.close());
+    expect(worker.counts()).toMatchObject({ accepted: 1, lost: 0 });
   });
 });
 

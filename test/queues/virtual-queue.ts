@@ -49,6 +49,8 @@ export async function open(jobs: readonly (string | Uint8Array)[], brokers = 1, 
     world,
     events,
     add,
+    send: (name: string, partition: number, values: readonly string[]) =>
+      cluster.run(producer.sendBatch(values.map((value) => ({ topic: name, partition, value })))),
     until,
     consumer,
     /** Makes the broker count every release and ignore the other extensions, as Apache Kafka does. */

@@ -1,16 +1,16 @@
 // shell: serves the share groups of one shard: proposes what their drafts decide, and keeps the members'
 // session timers. All requests reject with BrokerError.
+
 import type { CancelSignal, RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { RequestOf } from "../../../proto/kafka/apis.ts";
 import type { ShareSyncRequest, ShareSyncResult } from "../../../proto/peer/peer-api.ts";
-import { closingEpoch } from "../../../proto/share.ts";
+import { closingEpoch, partitionKey } from "../../../proto/share.ts";
 import {
   hasShareExtensions,
   type ShareGroupSettings,
   shareGroupSettings,
 } from "../../metadata/group-configs.ts";
-import { partitionKey } from "../../share/sessions.ts";
 import type { ClassicHandler } from "../classic/classic-handler.ts";
 import { MemberTimers } from "../consumer/member-timers.ts";
 import { heartbeatIntervalFor } from "../coordinator-settings.ts";

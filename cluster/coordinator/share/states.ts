@@ -2,13 +2,14 @@
 //
 // Three numbers order the writes. The state epoch changes when an operator sets the offset, the leader epoch
 // when another leader loads the state, and the version with each snapshot.
+
 import type { Uuid } from "../../../base/uuid.ts";
 import { BrokerError, ErrorCode } from "../../../proto/errors.ts";
 import type { PartitionId, SharePage, ShareState, ShareSyncResult } from "../../../proto/peer/peer-api.ts";
+import { partitionKey } from "../../../proto/share.ts";
 import type { Decision } from "../../machine/state-machine.ts";
 import type { TopicImage } from "../../metadata/image.ts";
-import { partitionKey } from "../../share/sessions.ts";
-import type { ShareGroupImage, ShareRecord } from "../state/share-image.ts";
+import { noPages, type ShareGroupImage, type ShareRecord } from "../state/share-image.ts";
 
 /** An epoch or offset that is not known yet. */
 export const unknown = -1;
@@ -21,7 +22,7 @@ export function newShareState(
 ): ShareState {
   const epochs = { stateEpoch, leaderEpoch: unknown, logEpoch: unknown };
   const counts = { failedCount: 0, deletedCount: 0 };
-  return { topicId, partition, ...epochs, version: 0, end: start, ...counts, ranges: [], pages: [] };
+  return { topicId, partition, ...epochs, version: 0, end: start, ...counts, ranges: [], ...noPages };
 }
 
 /**
@@ -103,7 +104,7 @@ export function decideSync(
     // A load always writes, because only a commit proves that this coordinator has the latest state.
     if (isLoad || state.leaderEpoch > stored!.leaderEpoch || state.version > stored!.version)
       records.push(
-        stateRecord(groupId, { ...state, pages: [] }),
+        stateRecord(groupId, { ...state, ...noPages }),
         ...state.pages.map((page) => pageRecord(groupId, state, page)),
       );
     const loaded = isLoad ? [{ ...state, pages: pagesOf(group, state) }] : [];
@@ -122,5 +123,9 @@ function refusalOf(groupId: string, sent: ShareState, stored: ShareState | undef
       "NOT_LEADER_OR_FOLLOWER",
       `the leader of epoch ${stored.leaderEpoch} has taken over`,
     );
-  return sent.stateEpoch === unknown || sent.stateEpoch === stored.stateEpoch ? null : replacedState(groupId);
+  if (sent.stateEpoch === unknown) return null;
+  if (sent.stateEpoch !== stored.stateEpoch) return replacedState(groupId);
+  // After an unclean election, delayed records in the lost pages would pass for finished. The leader reloads.
+  const text = `the coordinator of share group "${groupId}" has lost its latest progress`;
+  return stored.version < sent.baseVersion ? new BrokerError("NOT_LEADER_OR_FOLLOWER", text) : null;
 }

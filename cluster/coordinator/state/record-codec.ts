@@ -5,6 +5,7 @@
 // Decoded values hold copies of the bytes that they were read from. (Slicing a Buffer does not copy it.)
 //
 // Source: Kafka, group-coordinator/src/main/resources/common/message
+
 import { type Uuid, zeroUuid } from "../../../base/uuid.ts";
 import { BrokerError, ProtocolError } from "../../../proto/errors.ts";
 import { encodeRecordPart, readMessage } from "../../../proto/kafka/codec.ts";
@@ -37,6 +38,7 @@ import type {
   TransactionEndRecord,
   WrittenRecord,
 } from "./group-image.ts";
+import { noPages } from "./share-image.ts";
 
 export function encodeGroupRecord(record: WrittenRecord | TransactionEndRecord): Uint8Array {
   if (record.kind === "transactionEnd") return packInTransaction({ ...record, marker: record });
@@ -229,7 +231,7 @@ function decodeShareRecord(record: RecordReader): GroupRecord {
     }
     case 10_002: {
       const { groupId, ...at } = record.key(recordSchemas.ShareStateKey);
-      const value = record.value(recordSchemas.ShareStateValue, (all) => ({ ...at, ...all, pages: [] }));
+      const value = record.value(recordSchemas.ShareStateValue, (all) => ({ ...at, ...all, ...noPages }));
       return { kind: "shareState", groupId, ...at, value };
     }
     case 10_003: {

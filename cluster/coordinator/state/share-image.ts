@@ -1,8 +1,9 @@
 // core: a share group as its records in __consumer_offsets describe it, and how those records change it.
+
 import type { Uuid } from "../../../base/uuid.ts";
 import type { ShareMemberValue } from "../../../proto/kafka/generated/messages.ts";
 import type { PartitionId, SharePage, ShareState } from "../../../proto/peer/peer-api.ts";
-import { partitionKey } from "../../share/sessions.ts";
+import { partitionKey } from "../../../proto/share.ts";
 import { type OwnedMaps, ownedMap } from "../shard/bucket-table.ts";
 
 export type ShareMember = Readonly<ShareMemberValue>;
@@ -16,6 +17,9 @@ export interface ShareGroupImage {
   /** By `partitionKey` and page. The states themselves have none. */
   readonly pages: ReadonlyMap<string, ReadonlyMap<number, SharePage>>;
 }
+
+/** The fields of a state that only travel between a leader and the coordinator. */
+export const noPages: Pick<ShareState, "pages" | "baseVersion"> = { pages: [], baseVersion: 0 };
 
 export const emptyShareGroup: ShareGroupImage = {
   epoch: 0,

@@ -175,7 +175,7 @@ export const ShareFetch = defineApi("ShareFetch", {
         ...lockEpochs(["; tag 10000", "; tag 10001"]),
         // The claims that were granted.
         list("reclaimed", "Reclaimed", "0+; tag 10002", offsets),
-        // How many different records have failed, in any member, since one last succeeded.
+        // How many of the topic's records at this broker have failed since one succeeded. Sent once per topic.
         field("failingRecords", "int32", "0+; tag 10003"),
         // Unfinished records that were deleted from the log, and that no member has heard of yet.
         field("deletedRecords", "int64", "0+; tag 10004"),

@@ -737,6 +737,8 @@ export interface ShareState {
   deletedCount: number;
   /** A loaded state has all its pages. A state to store has those that may have changed, even if empty. */
   pages: SharePage[];
+  /** Of a state to store: the version that the coordinator must have, or its other pages are outdated. */
+  baseVersion: number;
 }
 
 export const shareStateTable: MessageTable<ShareState> = {
@@ -753,6 +755,7 @@ export const shareStateTable: MessageTable<ShareState> = {
     { id: 9, name: "ranges", type: shareRangeTable, repeated: true },
     { id: 10, name: "deletedCount", type: "sint64" },
     { id: 11, name: "pages", type: sharePageTable, repeated: true },
+    { id: 12, name: "baseVersion", type: "sint64" },
   ],
 };
 

@@ -1,14 +1,15 @@
 // shell: ShareFetch. Stores the acknowledgements, then waits until the session's partitions have records.
 // Records are locked only once quotas and memory allow sending them, so neither costs them an attempt.
+
 import { sleep, waitForChange } from "../../../base/with-timeout.ts";
-import { partitionKey, type ShareSession } from "../../../cluster/share/sessions.ts";
+import type { ShareSession } from "../../../cluster/share/sessions.ts";
 import { type Delivery, SharePartition } from "../../../cluster/share/share-partition.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { PartitionId } from "../../../proto/peer/peer-api.ts";
-import { acquireMode, openingEpoch } from "../../../proto/share.ts";
+import { acquireMode, openingEpoch, partitionKey } from "../../../proto/share.ts";
 import type { BrokerDeps } from "../deps.ts";
 import { expectedError } from "../lookups.ts";
 import { ResponseSpace } from "../response-space.ts";
@@ -207,7 +208,6 @@ class WaitingFetch {
         results.of(id).grant = {
           stateEpoch: shared.stateEpoch,
           logEpoch: shared.replica.leaderEpoch,
-          failingRecords: shared.window!.failingCount,
           otherSuccessMs: shared.otherSuccessMs(member.memberId),
         };
       // The partitions that were not served come first next time.
@@ -230,8 +230,15 @@ class WaitingFetch {
 
   #addHints(opened: readonly SharePartition[]): void {
     const { session, results } = this.#call;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const counted = new Set<unknown>();
     let backlog = 0;
     for (const shared of opened) {
+      const failing = counted.has(shared.failing) ? 0 : shared.failing.count(nowMs);
+      if (failing > 0) {
+        counted.add(shared.failing);
+        results.of(shared.replica.id).failingRecords = failing;
+      }
       backlog += shared.backlog;
       if (shared.unreportedCount > 0) results.of(shared.replica.id).deletedRecords = shared.unreportedCount;
       shared.unreportedCount = 0;

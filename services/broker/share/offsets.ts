@@ -1,14 +1,15 @@
 // shell: DescribeShareGroupOffsets, AlterShareGroupOffsets and DeleteShareGroupOffsets.
+
 import { type Uuid, zeroUuid } from "../../../base/uuid.ts";
 import type { ShareDraft } from "../../../cluster/coordinator/share/share-draft.ts";
 import { newShareState, statesOf, unknown } from "../../../cluster/coordinator/share/states.ts";
 import { emptyShareGroup } from "../../../cluster/coordinator/state/share-image.ts";
 import { findTopic } from "../../../cluster/metadata/image.ts";
-import { partitionKey } from "../../../cluster/share/sessions.ts";
 import { isWellFormed, startOf } from "../../../cluster/share/window.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import { isCopy } from "../../../proto/mirror.ts";
+import { partitionKey } from "../../../proto/share.ts";
 import type { BrokerDeps } from "../deps.ts";
 import { errorFields } from "../error-fields.ts";
 import { noError, shareHandlerOf } from "./groups.ts";

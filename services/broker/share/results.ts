@@ -1,6 +1,6 @@
 // shell: the results of one ShareFetch or ShareAcknowledge, by partition, and the response made of them.
+
 import type { SharedReplica } from "../../../cluster/share/deps.ts";
-import { partitionKey } from "../../../cluster/share/sessions.ts";
 import type { Delivery, SharePartition } from "../../../cluster/share/share-partition.ts";
 import type { Span } from "../../../cluster/share/window.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
@@ -8,6 +8,7 @@ import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestError } from "../../../proto/kafka/api.ts";
 import type { ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { PartitionId } from "../../../proto/peer/peer-api.ts";
+import { partitionKey } from "../../../proto/share.ts";
 import type { BrokerDeps } from "../deps.ts";
 import { LeaderHints } from "../lookups.ts";
 
@@ -17,7 +18,7 @@ const unknownPartition = {
   code: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   message: "there is no such partition",
 };
-const noGrant = { stateEpoch: 0, logEpoch: 0, failingRecords: 0, otherSuccessMs: -1 };
+const noGrant = { stateEpoch: 0, logEpoch: 0, otherSuccessMs: -1 };
 const noRecords = new Uint8Array(0);
 
 export interface PartitionResult extends PartitionId {
@@ -28,6 +29,7 @@ export interface PartitionResult extends PartitionId {
   grant: typeof noGrant | null;
   reclaimed: readonly Span[];
   deletedRecords: number;
+  failingRecords: number;
 }
 
 export class ShareResults {
@@ -64,6 +66,7 @@ export class ShareResults {
         grant: null,
         reclaimed: [],
         deletedRecords: 0,
+        failingRecords: 0,
       });
     return this.#results.get(key)!;
   }
@@ -109,6 +112,7 @@ export class ShareResults {
         ...(grant ?? noGrant),
         reclaimed: more.reclaimed.map(({ first, last }) => ({ firstOffset: first, lastOffset: last })),
         deletedRecords: more.deletedRecords,
+        failingRecords: more.failingRecords,
       })),
     }));
     return {
