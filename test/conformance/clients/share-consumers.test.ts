@@ -1,5 +1,6 @@
 // test: the share consumers of Java, franz-go and confluent-kafka.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { retryAfter, ShareConsumer, string, topic } from "../../../client/index.ts";
 import { Cluster } from "../../../testing/index.ts";
 import { skipWhen } from "../../parts/missing.ts";
 import { RawQueue, soon } from "../../queues/differential/raw-queue.ts";
@@ -46,6 +47,7 @@ describeOnClusters("share consumers", { timeout }, (kind) => {
       });
       afterAll(() => program.stop());
       testAcknowledging();
+      testMixedGroup();
       // confluent-kafka sends version 1, which has neither an exact limit nor renewals.
       if (client !== confluentKafka) testRecordLimit();
       if (client === javaClient) testLocks();
@@ -86,6 +88,31 @@ function testAcknowledging(): void {
     await expect.poll(() => queue.describe(), { timeout: soon.timeoutMs }).toBe("Empty simple");
     await using second = await joinShareGroup(program, queue, explicit);
     expect(shown(await second.take())).toEqual(["job-0#2", "job-1#2"]);
+  });
+}
+
+function testMixedGroup(): void {
+  it("gets the jobs that Ottla's worker has postponed, when they are due", async () => {
+    using queue = await filledQueue(bootstrap, 4);
+    const topics = [topic(queue.name, { value: string() })];
+    const longJob = Promise.withResolvers<void>();
+    const startedMs = performance.now();
+    await using worker = new ShareConsumer({ bootstrap, groupId: queue.name, topics });
+    const run = worker.run({
+      eachRecord: ({ offset }) => (offset === 1 ? longJob.promise : Promise.reject(retryAfter(3_000))),
+    });
+    await until("three jobs are postponed", () => worker.counts().released >= 3, soon);
+    worker.pause();
+    await using member = await joinShareGroup(program, queue, { explicit: false });
+    const jobs: Job[] = await member.take();
+    expect(performance.now() - startedMs).toBeGreaterThan(3_000);
+    await until("all three have come", async () => jobs.push(...(await member.poll())) >= 3, soon);
+    longJob.resolve();
+    const work = async () => jobs.push(...(await member.poll())) > 0 && isFinished(queue);
+    await until("the queue is finished", work, soon);
+    await worker.close();
+    await run;
+    expect([shown(jobs), worker.counts().accepted]).toEqual([["job-0#1", "job-2#1", "job-3#1"], 1]);
   });
 }
 
