@@ -99,17 +99,18 @@ describeOnClusters("operating a share group", { timeout: 120_000 }, (kind) => {
     await member.leave();
     await using target = await Cluster.start({ brokers: 1 });
     const from = `--from ${cluster.bootstrap}`;
-    expect((await command(`mirror plan ${from} --topics ${name}`, target)).out).toContain("one: up to 2");
+    // Only Ottla tells which jobs behind the first unfinished one are finished.
+    const repeats = kind.name !== "Ottla";
+    const planned = await command(`mirror plan ${from} --topics ${name}`, target);
+    expect(planned.out.includes("one: up to 2"), planned.out).toBe(repeats);
     await using mirror = runCommand(
       `mirror run ${from} --topics ${name} --bootstrap ${target.bootstrap}`.split(" "),
     );
     await expect.poll(mirror.output, patiently).toContain("caught up");
-    expect(await command(`mirror promote ${name} ${from} --quiet-for 1ms --execute`, target)).toMatchObject({
-      code: 0,
-      err: expect.stringContaining("one: up to 2"),
-    });
+    const { code, err } = await command(`mirror promote ${name} ${from} --quiet-for 1ms --execute`, target);
+    expect([code, err.includes("one: up to 2")], err).toEqual([0, repeats]);
     expect(await target.admin().listShareGroupOffsets(name)).toMatchObject([
-      { offset: 2, lag: 8 },
+      { offset: 2, lag: repeats ? 8 : 6 },
       { offset: 0 },
     ]);
     expect((await command(`config describe --group ${name}`, target)).out).toMatch(
