@@ -138,8 +138,8 @@ export class SharePartition implements Synced {
     if (window.delayed.size > 0 && window.end - window.start < this.#settings.recordLocksMax) {
       const remedy = window.isFull(Infinity) ? "add partitions" : "raise ottla.memory.budget.bytes";
       return (
-        `${window.delayed.size} delayed jobs fill the window, so newer jobs wait in the log; fix what makes ` +
-        `them fail, or ${remedy}`
+        `${window.delayed.size} failed or postponed jobs fill the window, so newer jobs wait in the log; fix ` +
+        `what makes them fail, or ${remedy}`
       );
     }
     const isStuck = this.#context.pacedMs() - this.#start.sinceMs >= stuckMs;

@@ -233,7 +233,7 @@ it("a partition that delayed jobs have filled says so, and continues when they s
   await queue.add(numbered(2_000));
   await queue.world.runFor(10_000);
   expect((await queue.status()).problem).toMatch(
-    /\d+ delayed jobs fill the window.*ottla.memory.budget.bytes/,
+    /\d+ failed or postponed jobs fill the window.*ottla.memory.budget.bytes/,
   );
   isDown = false;
   await queue.accepted(4_000);
