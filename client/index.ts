@@ -6,6 +6,7 @@
 
 import type { ClientEnv } from "../base/ports/env.ts";
 import { realClientEnv, standardLog } from "../base/real/client-env.ts";
+import { watchCrashes } from "../base/real/crashes.ts";
 import { onStopSignal } from "../base/real/stop-signals.ts";
 import { realTracing } from "../base/real/tracing.ts";
 import { shareClass } from "../base/shared-identity.ts";
@@ -334,7 +335,7 @@ export class ShareConsumer<T extends AnyTopic = RawTopic> extends ShareConsumerC
     const { closeOnSignal = false, ...others } = options ?? {};
     checkCloseOnSignal("new ShareConsumer", closeOnSignal);
     const [env, clientOptions] = withEnv("new ShareConsumer", others as ShareConsumerOptions<T>);
-    super(env, clientOptions, closeOnSignal ? onStopSignal : undefined);
+    super({ ...env, isCrashing: watchCrashes() }, clientOptions, closeOnSignal ? onStopSignal : undefined);
   }
 }
 

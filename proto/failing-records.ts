@@ -6,6 +6,14 @@ export const outageRecordsMin = 5;
 /** Bad records that arrive further apart do not add up to an outage. */
 const memoryMs = 600_000;
 
+/**
+ * Whether a failure belongs in the count; `failures` includes it, unless it is spared. The retries of
+ * scattered bad records do not, although nothing else may be left to succeed between them.
+ */
+export function suggestsOutage(failures: number, sparedFailures: number): boolean {
+  return failures <= 1 || sparedFailures > 0;
+}
+
 export class FailingRecords {
   /** When each record last failed, oldest first. */
   readonly #times = new Map<string, number>();

@@ -62,4 +62,6 @@ export type ClientEnv = Pick<
   readonly http?: HttpClient;
   /** Only the application's own clients have it, so that internal records and requests are not traced. */
   readonly tracing?: Tracing;
+  /** Whether the process has just had an uncaught exception. Only workers of queues have it. */
+  readonly isCrashing?: () => boolean;
 };

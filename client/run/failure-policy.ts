@@ -237,8 +237,8 @@ export class RetryAfter extends Error {
 
 /**
  * Throw the result to have the handler called again after `delayMs`, which can be up to a week. That uses no
- * attempt, whatever the policy. In a queue on Ottla, the job waits at the broker. In a consumer group, records
- * that are ordered after this one wait too. Throws `ClientError` INVALID_OPTION.
+ * attempt, whatever the policy. In a queue on Ottla, the job waits at the broker. In a consumer group,
+ * records that are ordered after this one wait too. Throws `ClientError` INVALID_OPTION.
  *
  * @example
  * if (response.status === 429) throw retryAfter(60_000);

@@ -37,7 +37,7 @@ export class FailureBrake<Job> {
     while (this.#dueTimes.size > 0) this.#dueTimes.pop();
   }
 
-  /** Returns true if this failure applies the brake. A job that has failed before adds nothing to the streak. */
+  /** Returns true if this failure applies the brake. Only the first of each job adds to the streak. */
   willRetry(job: Job, hasFailedBefore: boolean, nowMs: number): boolean {
     if (this.#failed.has(job)) return false;
     this.#failed.add(job);

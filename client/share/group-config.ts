@@ -144,8 +144,9 @@ export class GroupConfig {
     const added = topics.filter((name) => !offsets?.topics.some(({ topicName }) => topicName === name));
     if (added.length === 0 || offsets?.errorCode !== ErrorCode.NONE) return;
     this.#warn(
-      `has not read ${listText(added)} before, and skips the records that are there already; to process them, ` +
-        'stop its workers and run `ottla group reset` for those topics, and set offsetReset: "earliest" for the future',
+      `has not read ${listText(added)} before, and skips the records that are there already; ` +
+        "to process them, stop its workers and run `ottla group reset` for those topics, and set " +
+        'offsetReset: "earliest" for the future',
     );
   }
 }

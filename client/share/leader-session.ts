@@ -83,6 +83,8 @@ export class LeaderSession implements FetchCandidate {
   /** Locks have details that the broker has not been told yet. */
   #hasNews = false;
   #hasExtensions = false;
+  /** Over a slow link the next renewal is due at once, and must let other requests go first. */
+  #hasJustRenewed = false;
 
   constructor(host: SessionHost, brokerId: number) {
     const { retryBackoffMs: baseMs, retryBackoffMaxMs: maxMs } = host.settings;
@@ -112,8 +114,12 @@ export class LeaderSession implements FetchCandidate {
     return this.partitions.some((one) => one.size > 0 && one.open().length > 0);
   }
 
+  get #isRenewalUrgent(): boolean {
+    return this.#isRenewalDue && (this.#hasNews || !this.#hasJustRenewed);
+  }
+
   get canFetch(): boolean {
-    if (this.#dueMs !== null || this.#isRenewalDue || this.#connection === null) return false;
+    if (this.#dueMs !== null || this.#isRenewalUrgent || this.#connection === null) return false;
     // A fetch would also fetch the partitions that it acknowledges.
     const nowMs = this.#nowMs;
     return (
@@ -174,7 +180,9 @@ export class LeaderSession implements FetchCandidate {
   advance(grant: FetchGrant | undefined): void {
     if (this.#dueMs !== null) return;
     const nowMs = this.#nowMs;
-    const renewals = this.#isRenewalDue ? this.#dueRenewals() : null;
+    const renews =
+      this.#isRenewalUrgent || (this.#isRenewalDue && !grant && this.#withUnsent(nowMs).length === 0);
+    const renewals = renews ? this.#dueRenewals() : null;
     this.#isRenewalDue = false;
     const doubted = this.#withDoubts(nowMs);
     if (renewals !== null && doubted.length === 0) this.#hasNews = false;
@@ -276,6 +284,7 @@ export class LeaderSession implements FetchCandidate {
     const { fetchBytes, requestTimeoutMs } = this.#host.settings;
     const sentMs = this.#nowMs;
     this.lastFetchMs = sentMs;
+    this.#hasJustRenewed = false;
     this.reserved = maxRecords;
     const wanted = this.partitions.filter((one) => one.isFetchable(sentMs));
     const forgotten = this.partitions.filter((one) => one.isInSession && !one.isFetchable(sentMs));
@@ -343,6 +352,7 @@ export class LeaderSession implements FetchCandidate {
   /** Renewals travel alone, so that a refused one cannot undo an accept. */
   async #acknowledge(sent: Sent, isRenewAck: boolean): Promise<void> {
     const earliestMs = this.#nowMs;
+    this.#hasJustRenewed = isRenewAck;
     const busyMs = isRenewAck && this.#hasExtensions ? this.#host.busyMs : 0;
     const body = { ...this.#nextRequest(sent), isRenewAck, busyMs };
     const rows = this.#rowsOf(await this.#connection!.request(apis.ShareAcknowledge, body, { versions }));

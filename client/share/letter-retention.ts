@@ -1,4 +1,4 @@
-// shell: the settings with which a new dead-letter topic keeps its records at least as long as its queue.
+// shell: the settings with which a new dead-letter topic keeps its records at least as long as its queues.
 import { configResourceTypes } from "../../proto/config-resources.ts";
 import { ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
@@ -10,19 +10,28 @@ type Configs = readonly { readonly name: string; readonly value: string | null }
 
 const names = ["retention.ms", "retention.bytes"];
 const forever = -1;
+const harmlessCodes: readonly number[] = [ErrorCode.NONE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION];
 
-/** Has only the settings in which the queue exceeds the brokers' defaults. Rejects like a request. */
+/** Has only the settings in which a queue exceeds the brokers' defaults. Rejects like a request. */
 export async function letterRetention(
   { cluster, env }: Pick<ShareFetcher, "cluster" | "env">,
-  queue: string,
+  queues: readonly string[],
   topic: string,
 ): Promise<Record<string, string>> {
-  const resources = [
-    { resourceType: configResourceTypes.topic, resourceName: queue, configurationKeys: names },
-  ];
-  const [own] = (await cluster.toAny(apis.DescribeConfigs, { resources })).results;
-  if (own!.errorCode !== ErrorCode.NONE) {
-    const error = brokerError(`read the retention of ${queue}`, own!.errorCode, own!.errorMessage);
+  const resources = queues.map((resourceName) => ({
+    resourceType: configResourceTypes.topic,
+    resourceName,
+    configurationKeys: names,
+  }));
+  const { results } = await cluster.toAny(apis.DescribeConfigs, { resources });
+  // A queue that does not exist yet has no say.
+  const failed = results.find(({ errorCode }) => !harmlessCodes.includes(errorCode));
+  if (failed !== undefined) {
+    const error = brokerError(
+      `read the retention of ${failed.resourceName}`,
+      failed.errorCode,
+      failed.errorMessage,
+    );
     if (!isDenial(error)) throw error;
     const remedy = "set its retention.ms if that is too long";
     env.log.warn(
@@ -33,9 +42,10 @@ export async function letterRetention(
   }
   const topics = [{ name: topic, numPartitions: 1, replicationFactor: 1 }];
   const [usual] = (await cluster.toAny(apis.CreateTopics, { topics, validateOnly: true })).topics;
-  const longer = own!.configs.filter(
-    ({ name }) => limitIn(own!.configs, name) > limitIn(usual?.configs, name),
-  );
+  const longer = results
+    .flatMap(({ configs }) => configs)
+    .filter((own) => limitIn([own], own.name) > limitIn(usual?.configs, own.name))
+    .sort((one, other) => (limitIn([one], one.name) < limitIn([other], other.name) ? -1 : 1));
   return Object.fromEntries(longer.map(({ name, value }) => [name, value!]));
 }
 

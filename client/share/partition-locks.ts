@@ -1,5 +1,5 @@
 // core: the locks that a member holds in one partition, at one leader. Each lock ends exactly once: its
-// acknowledgement is confirmed, or it is lost. Both are reported. After a lost connection or a change of leader,
+// acknowledgement is confirmed, or it is lost. Both are reported. After a lost connection or a new leader,
 // a lock that can be reclaimed is in doubt instead: its job keeps running until the leader has decided.
 import type { Uuid } from "../../base/uuid.ts";
 import type { ReadRecord } from "../../proto/batch/read.ts";
@@ -27,7 +27,7 @@ export interface LockStart {
   readonly latestMs: number;
 }
 
-/** What Ottla tells about a delivery from metadata.version 8 on. Such records can be delayed and reclaimed. */
+/** What Ottla tells about a delivery from metadata.version 8 on. Its records can be delayed and reclaimed. */
 export interface Grant {
   readonly stateEpoch: number;
   readonly logEpoch: number;
@@ -40,6 +40,7 @@ export interface OutcomeDetails {
   readonly delayMs?: number;
   readonly failures?: number;
   readonly sparedSinceMs?: number;
+  readonly sparedFailures?: number;
   readonly isFailure?: boolean;
   readonly isExcused?: boolean;
 }
@@ -53,6 +54,7 @@ interface AcquiredRange extends OffsetRange {
   readonly deliveryCount: number;
   readonly failures: number;
   readonly sparedSinceMs: number;
+  readonly sparedFailures: number;
 }
 
 /** Of one record, or of a range of offsets without records. */
@@ -98,6 +100,7 @@ export class HeldRecord extends Lock {
   /** What earlier deliveries have passed on. */
   readonly failures: number;
   readonly sparedSinceMs: number;
+  readonly sparedFailures: number;
   /** Decodes it. Null until its schemas are loaded. */
   definition: AnyTopic | null = null;
 
@@ -107,6 +110,7 @@ export class HeldRecord extends Lock {
     this.deliveryCount = range.deliveryCount;
     this.failures = range.failures;
     this.sparedSinceMs = range.sparedSinceMs;
+    this.sparedFailures = range.sparedFailures;
   }
 
   /** For messages. */

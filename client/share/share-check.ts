@@ -53,7 +53,7 @@ export class ShareCheck implements HealthCheck {
     const blocker =
       retriesAtLimit === 0
         ? this.#windowBlocker()
-        : `${retriesAtLimit} jobs wait for a retry in this worker, which takes no more until they are finished; ` +
+        : `${retriesAtLimit} jobs wait for a retry in this worker, which takes no more until then; ` +
           "use retryTopics, or let them wait at the broker, which needs Ottla with metadata.version 8";
     if (oldest !== undefined && env.clock.monotonicMs() - oldest.startedMs >= stalledAfterMs)
       found.push(unlogged("PROCESSING_STALLED", `${oldest.place} has taken more than ${stalledAfterMs} ms`));

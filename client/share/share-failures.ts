@@ -28,6 +28,7 @@ export class ShareFailures {
   /** By the place of a record: why it has not been written to its next topic yet. */
   readonly refusals = new Map<string, string>();
   readonly #fetcher: ShareFetcher;
+  readonly #names: readonly string[];
   readonly #clients: RunClients;
   readonly #handler: FailureHandler;
   readonly #lastResort: FailureHandler;
@@ -36,6 +37,7 @@ export class ShareFailures {
   /** Throws ClientError INVALID_OPTION if the policy gives its topics invalid names. */
   constructor(fetcher: ShareFetcher, policy: Policy, names: readonly string[], outage: OutageWatch | null) {
     this.#fetcher = fetcher;
+    this.#names = names;
     this.outage = outage;
     this.#clients = new RunClients(fetcher.env, fetcher.settings);
     const { topics, writer } = this.#writerFor(policy.onError);
@@ -116,7 +118,8 @@ export class ShareFailures {
     const ensureTopic = (topic: { name: string; like: string }): Promise<{ partitions: number }> =>
       this.#clients.ensureTopic(topic, async () => {
         if (topics.find(topic.name).level > 0) return {};
-        return await letterRetention(this.#fetcher, topics.find(topic.like).original, topic.name);
+        const queues = this.#names.filter((name) => topics.deadLetterTopic(name) === topic.name);
+        return await letterRetention(this.#fetcher, queues, topic.name);
       });
     // The subscription has all retry topics from the start.
     const runTopics = { ensureTopic, makeRoom, addRetryTopics: () => {} };

@@ -113,21 +113,27 @@ export class ShareFetcher implements SessionHost {
     this.cluster.health.wake();
   }
 
-  /** Leaves the group, but keeps the locks. The reader still gets the records of fetches in flight. */
-  async stop(): Promise<void> {
+  /**
+   * Leaves the group, but keeps the locks. The reader still gets the records of fetches in flight. Resolves
+   * like `settled`.
+   */
+  async stop(): Promise<boolean> {
     const { membership } = this;
     this.membership = null;
     this.reassign();
     for (const topic of membership?.subscription.topics ?? []) this.#formerTopics.add(topic);
-    await Promise.all([membership?.leave(), this.settled()]);
+    const [, isSettled] = await Promise.all([membership?.leave(), this.settled()]);
     for (const record of [...this.loading].flat()) record.settle("release");
+    return isSettled;
   }
 
-  /** Resolves once no request is in flight and every outcome is confirmed or has failed, or on a timeout. */
-  async settled(timeoutMs = this.settings.maxWaitMs + settleMs): Promise<void> {
+  /** Waits until no request is in flight and every outcome is confirmed or has failed. False on a timeout. */
+  async settled(timeoutMs = this.settings.maxWaitMs + settleMs): Promise<boolean> {
     this.#settled ??= Promise.withResolvers();
     this.wake();
-    await withTimeout(this.env.clock, timeoutMs, this.#settled.promise);
+    let isSettled = true;
+    await withTimeout(this.env.clock, timeoutMs, this.#settled.promise, () => (isSettled = false));
+    return isSettled;
   }
 
   /** Requires that the reader has stopped and waited for its acknowledgements. */

@@ -128,7 +128,7 @@ export class ShareIteration implements ShareReader {
 
   stop(): Promise<void> {
     for (const held of this.#queue.splice(0)) held.settle("release");
-    this.#stopped ??= this.#fetcher.stop();
+    this.#stopped ??= this.#fetcher.stop().then(() => {});
     this.#changed.wake();
     return this.#stopped;
   }

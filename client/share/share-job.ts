@@ -15,9 +15,10 @@ export class ShareJob implements FailedJob {
   readonly bytes: number;
   readonly processed = 0;
   attempts: number;
-  /** Its attempts that have failed. Like `sparedSinceMs`, the broker keeps this for the next delivery. */
+  /** Its attempts that have failed. The broker keeps this, and the next two, for the next delivery. */
   failures: number;
   sparedSinceMs: number;
+  sparedFailures: number;
   hasRun = false;
   decodeError: Error | null = null;
   scope: Scope | null = null;
@@ -33,6 +34,7 @@ export class ShareJob implements FailedJob {
     this.receivedMs = nowMs;
     this.attempts = this.failures = held.failures;
     this.sparedSinceMs = held.sparedSinceMs;
+    this.sparedFailures = held.sparedFailures;
     this.bytes = bytesOf(held.raw);
   }
 
@@ -69,8 +71,9 @@ export class ShareCall implements ShareContext, CurrentCall {
     this.#job = job;
     this.startedMs = clock.monotonicMs();
     this.deliveryCount = job.held.deliveryCount;
-    this.attempt =
-      job.attempts + (job.partition.runTopic.level > 0 ? retryStateOf(job, job.held).attempts : 0);
+    const earlier = job.partition.runTopic.level > 0 ? retryStateOf(job, job.held).attempts : 0;
+    // A handler may count on this number to reach its fallback, so it rises during an outage too.
+    this.attempt = earlier + job.attempts + job.sparedFailures;
   }
 
   get job(): ShareJob {

@@ -69,13 +69,14 @@ export type ShareConsumerOptions<T extends AnyTopic> = Pick<ShareSettings, Requi
 export interface ShareContext {
   /**
    * How many times the broker has delivered the record, from 1. Retries do not count. Nor does a delivery
-   * that was ended by a failover or, on Ottla, by `close`, so 1 is no proof of a first run. A retry that waits
-   * at the broker starts from 1 again.
+   * that was ended by a failover or, on Ottla, by `close`, so 1 is no proof of a first run. A retry that
+   * waits at the broker starts from 1 again.
    */
   readonly deliveryCount: number;
   /**
-   * 1 plus the attempts that have failed, in any worker on Ottla, and in this delivery on Apache Kafka. Attempts
-   * before a retry topic count too; those that `retryAfter` or an outage ended do not.
+   * 1 plus the attempts that have failed, in any worker on Ottla, and in this delivery on Apache Kafka.
+   * Attempts before a retry topic count too, as do failures in an outage, so it can exceed the policy's
+   * limit. `retryAfter` does not raise it.
    */
   readonly attempt: number;
   /** Where the record was first read: for a record from a retry topic, that is in the original topic. */
@@ -97,10 +98,10 @@ export interface ShareRunOptions<R> {
    */
   readonly concurrency?: number | undefined;
   /**
-   * What happens to a record whose handler failed. `retry` lets it wait, on Ottla at the broker. `retryTopics`
-   * and `deadLetter` accept it once its copy is written, `skip` rejects it, and `stop` releases it and ends the
-   * run. Without this option on Ottla, failures use no attempts for up to an hour while five or more different
-   * jobs fail and none succeeds.
+   * What happens to a record whose handler failed. `retry` lets it wait, on Ottla at the broker.
+   * `retryTopics` and `deadLetter` accept it once its copy is written, `skip` rejects it, and `stop` releases
+   * it and ends the run. Without this option on Ottla, failures use no attempts for up to an hour while five
+   * or more different jobs fail and none succeeds.
    * @default retry({ attempts: 5, retryBackoffMs: 500 }).orElse(deadLetter())
    */
   readonly onError?: FailureChain | undefined;

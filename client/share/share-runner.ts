@@ -35,7 +35,7 @@ const shortRetryMs = 1_000;
 const putOffMs = 1_000;
 const defaultSlowDownAfter = 10;
 /** A worker whose jobs are all still running leaves the next ones to the others for a moment. */
-const pacing = { pauseMs: 25, endMs: 250 };
+const pacing = { pauseMs: 25, endMs: 250, burstMsMax: 500 };
 const deadLettered = { isFailure: true };
 
 export class ShareRunner<R> implements ShareReader {
@@ -69,6 +69,8 @@ export class ShareRunner<R> implements ShareReader {
   #nextLastRunMs = 0;
   /** When records last arrived; null if a handler has ended since. */
   #receivedMs: number | null = null;
+  /** When they began to arrive in quick succession. */
+  #burstMs = 0;
   /** It has the default policy and brake, and a broker that delays jobs. */
   #sparesFailures = false;
   #isStopping = false;
@@ -91,14 +93,15 @@ export class ShareRunner<R> implements ShareReader {
     signal?.addEventListener("abort", () => this.stop(null), { signal: this.#ended.signal });
     this.#fetcher.start(this, this.failures.subscription);
     await this.#stopping.promise;
-    await this.#fetcher.stop();
+    // A broker that is away has had its time, unless further outcomes follow.
+    const mustSettle = (await this.#fetcher.stop()) || this.#jobs.size > 0;
     await Promise.race([this.#until(() => this.#jobs.size === 0), this.#timeIsUp.promise]);
     await withTimeout(this.#clock, rescueMs, Promise.all(this.#rescues));
     this.#ended.abort();
     for (const timer of this.#timers) timer.cancel();
     this.calls.clear();
     for (const job of this.#jobs) this.#finish(job, "release");
-    await Promise.all([this.#fetcher.settled(), this.failures.close()]);
+    await Promise.all([mustSettle && this.#fetcher.settled(), this.failures.close()]);
     if (this.#failure !== null) throw this.#failure;
   }
 
@@ -116,11 +119,9 @@ export class ShareRunner<R> implements ShareReader {
     this.#isStopping = true;
     for (const job of this.#queue.remove(() => true)) this.#finish(job, "release");
     for (const job of this.#delayed) job.step?.abort(reason);
-    // The process may be killed before its grace is over.
-    this.#fetcher.excuse(
-      [...this.#jobs].map(({ held }) => held),
-      true,
-    );
+    // The process may be killed before its grace is over. That is no job's fault, unless one has crashed it.
+    const records = [...this.#jobs].map(({ held }) => held);
+    if (!this.#fetcher.env.isCrashing?.()) this.#fetcher.excuse(records, true);
     this.#progress.wake();
     this.#stopping.resolve();
   }
@@ -168,6 +169,8 @@ export class ShareRunner<R> implements ShareReader {
     const { fairShare } = this.#fetcher;
     const receivedMs = this.#receivedMs;
     if (receivedMs === null || fairShare < 0 || demand <= fairShare) return demand;
+    // The other workers are busy, or read other topics.
+    if (nowMs >= this.#burstMs + pacing.burstMsMax) return demand;
     if (nowMs >= receivedMs + pacing.pauseMs) return nowMs < receivedMs + pacing.endMs ? fairShare : demand;
     this.#fetcher.wakeAt(receivedMs + pacing.pauseMs);
     return 0;
@@ -214,6 +217,7 @@ export class ShareRunner<R> implements ShareReader {
       this.#sparesFailures =
         grant !== null && this.failures.outage !== null && this.#settings.slowDownAfter === null;
     this.#brake.received(nowMs, grant?.otherSuccessMs ?? -1);
+    if (this.#receivedMs === null || nowMs >= this.#receivedMs + pacing.endMs) this.#burstMs = nowMs;
     this.#receivedMs = nowMs;
     for (const held of records) {
       const job = this.#admit(held, nowMs);
@@ -258,10 +262,10 @@ export class ShareRunner<R> implements ShareReader {
     this.#brake.finished(job, details?.delayMs ? this.#clock.monotonicMs() + details.delayMs : null);
     if (job === this.#lastRun?.job) this.#lastRun = null;
     job.step = null;
-    const { held, failures, sparedSinceMs } = job;
+    const { held, failures, sparedSinceMs, sparedFailures } = job;
     held.settle(
       outcome,
-      outcome === "release" && job.hasRun ? { ...details, failures, sparedSinceMs } : details,
+      outcome === "release" && job.hasRun ? { ...details, failures, sparedSinceMs, sparedFailures } : details,
     );
     this.#fetcher.wake();
     this.#progress.wake();
@@ -426,9 +430,9 @@ export class ShareRunner<R> implements ShareReader {
     this.#fetcher.wake();
     this.#progress.wake();
     const outcome = await this.failures.handle(job, error, this.#beginWait(job));
-    const { grant, failures } = job.held;
-    const isFailure = outcome.kind === "retry" && !(outcome.isPostponed && grant !== null);
-    const isBraked = isFailure && this.#brake.willRetry(job, failures > 0, this.#clock.monotonicMs());
+    const isFailure = outcome.kind === "retry" && !outcome.isPostponed;
+    const isBraked =
+      isFailure && this.#brake.willRetry(job, job.held.failures > 0, this.#clock.monotonicMs());
     if (isBraked && !this.#sparesFailures) {
       const { env, settings } = this.#fetcher;
       const text = "jobs keep failing, so this worker takes fewer until one succeeds; see slowDownAfter";

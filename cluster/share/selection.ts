@@ -1,6 +1,6 @@
 // core: chooses the records of one delivery, while the caller offers it the log's batches in order. It locks
 // nothing, so a selection that turns out to exceed a quota or the memory budget can simply be dropped.
-import { type DeliveryWindow, type Range, type Span, sizeOf } from "./window.ts";
+import { type DeliveryWindow, type History, isSameHistory, type Range, type Span, sizeOf } from "./window.ts";
 
 export interface SelectionLimits {
   readonly recordsMax: number;
@@ -11,13 +11,11 @@ export interface SelectionLimits {
   readonly attemptsMax: number;
 }
 
-interface SelectedSpan {
+interface SelectedSpan extends History {
   readonly first: number;
   last: number;
   /** Includes this delivery. */
   readonly deliveryCount: number;
-  readonly failures: number;
-  readonly sparedSinceMs: number;
 }
 
 export class Selection {
@@ -68,8 +66,8 @@ export class Selection {
       this.#isolateSuspects(range);
       if (this.count >= this.#countMax) break;
       const last = Math.min(range.last, batch.last, first + this.#countMax - this.count - 1);
-      const { deliveryCount, failures, sparedSinceMs } = range;
-      this.#add({ first, last, deliveryCount: deliveryCount + 1, failures, sparedSinceMs });
+      const { deliveryCount, failures, sparedSinceMs, sparedFailures } = range;
+      this.#add({ first, last, deliveryCount: deliveryCount + 1, failures, sparedSinceMs, sparedFailures });
       if (chosenFirst < 0) chosenFirst = first;
     }
     return chosenFirst < 0 ? null : { first: chosenFirst, last: this.#from - 1 };
@@ -95,7 +93,7 @@ export class Selection {
 
   #add(span: SelectedSpan): void {
     const before = this.spans.at(-1);
-    const isAlike = before?.failures === span.failures && before.sparedSinceMs === span.sparedSinceMs;
+    const isAlike = before !== undefined && isSameHistory(before, span);
     if (isAlike && before.last === span.first - 1 && before.deliveryCount === span.deliveryCount)
       before.last = span.last;
     else this.spans.push(span);

@@ -5,7 +5,7 @@
 // from other members for a few seconds, and the stored state tells the next leader which those are.
 import { sleep } from "../../base/with-timeout.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
-import type { FailingRecords } from "../../proto/failing-records.ts";
+import { type FailingRecords, suggestsOutage } from "../../proto/failing-records.ts";
 import type { ShareState, ShareSyncResult } from "../../proto/peer/peer-api.ts";
 import { acknowledgeType } from "../../proto/share.ts";
 import { newShareState, unknown } from "../coordinator/share/states.ts";
@@ -41,7 +41,7 @@ const retryMs = 500;
 const warningIntervalMs = 60_000;
 const baseBytes = 1_024;
 const rangeBytes = 160;
-/** How long a member has to reclaim its records. A closed connection usually means a crash, so that is less. */
+/** How long a member has to reclaim its records. It is less after a closed connection: usually a crash. */
 const reclaimMs = { disconnected: 2_000, reserved: 5_000 };
 /** A delivery alone causes a write to the coordinator at most this often. */
 const heldStoreMs = 100;
@@ -135,18 +135,19 @@ export class SharePartition implements Synced {
     const failure = this.#sync.failure || this.#deadLetterFailure;
     if (failure !== "" || window === null || window.end >= this.#readableEnd || this.#hasUndelayed)
       return failure;
-    if (window.delayed.size > 0 && window.end - window.start < this.#settings.recordLocksMax) {
+    const isNarrow = window.end - window.undelayedStart < this.#settings.recordLocksMax;
+    if (window.delayed.size > 0 && isNarrow) {
       const remedy = window.isFull(Infinity) ? "add partitions" : "raise ottla.memory.budget.bytes";
       return (
-        `${window.delayed.size} failed or postponed jobs fill the window, so newer jobs wait in the log; fix ` +
-        `what makes them fail, or ${remedy}`
+        `${window.delayed.size} failed or postponed jobs fill the window, so newer jobs wait in the log; ` +
+        `fix what makes them fail, or ${remedy}`
       );
     }
     const isStuck = this.#context.pacedMs() - this.#start.sinceMs >= stuckMs;
-    if (!isStuck || window.end - window.start < this.#settings.recordLocksMax) return "";
+    if (!isStuck || isNarrow) return "";
     return (
-      `the window is full until offset ${window.start} is finished; shorten the longest jobs, or raise ` +
-      "share.partition.max.record.locks"
+      `the window is full until offset ${window.undelayedStart} is finished; shorten the longest jobs, or ` +
+      "raise share.partition.max.record.locks"
     );
   }
 
@@ -162,12 +163,12 @@ export class SharePartition implements Synced {
     return this.#settings.readCommitted ? this.replica.lastStableOffset : this.replica.highWatermark;
   }
 
-  /** Without memory, a window takes one batch at a time. */
+  /** Without memory, a window takes one batch at a time, and none if its delayed records have their part. */
   get #spanMax(): number {
     const { lacksMemory, delays } = this.#context;
     const bytesMax = delays.hold.share.bytes / 2;
-    const hasItsPart = delays.hold.bytes >= bytesMax && this.#delayedBytes * delays.windows >= bytesMax;
-    return hasItsPart || lacksMemory() ? 1 : this.#settings.recordLocksMax;
+    if (delays.hold.bytes >= bytesMax && this.#delayedBytes * delays.windows >= bytesMax) return 0;
+    return lacksMemory() ? 1 : this.#settings.recordLocksMax;
   }
 
   // ---- Members ----
@@ -270,9 +271,10 @@ export class SharePartition implements Synced {
     const { start } = this.#window!;
     this.#window!.acknowledge(acknowledgements, this.#newLock(member), deliveryCountLimit);
     const nowMs = this.#context.clock.monotonicMs();
-    for (const { first, last, type, isFailure } of acknowledgements) {
-      if (isFailure) this.failing.failed(`${this.replica.id.partition} ${first}`, nowMs);
-      else if (type === acknowledgeType.accept) {
+    for (const { first, last, type, isFailure, history } of acknowledgements) {
+      if (isFailure && history && suggestsOutage(history.failures, history.sparedFailures))
+        this.failing.failed(`${this.replica.id.partition} ${first}`, nowMs);
+      else if (type === acknowledgeType.accept && !isFailure) {
         this.failing.succeeded();
         this.#success = { memberId: member.memberId, atMs: nowMs };
       }
@@ -463,7 +465,7 @@ export class SharePartition implements Synced {
   tick(nowMs: number): boolean {
     if (!this.isCurrent) return false;
     const window = this.#window;
-    const offset = window !== null && window.start < window.end ? window.start : unknown;
+    const offset = window !== null && window.start < window.end ? window.undelayedStart : unknown;
     if (offset === unknown || offset !== this.#start.offset) this.#start = { offset, sinceMs: nowMs };
     if (window !== null && window.heldCount > 0) {
       const expired = window.expire(this.#sync.lockTimeMs, this.#settings.deliveryCountLimit);

@@ -174,7 +174,7 @@ it("keeps delays and attempts through reloads from the pages that were stored", 
           }
       } else if (kind === "delay" && offset !== undefined) {
         const next = { dueMs: nowMs + number, failures: model.get(offset)!.failures + 1 };
-        const history = { failures: next.failures, sparedSinceMs: 0 };
+        const history = { failures: next.failures, sparedSinceMs: 0, sparedFailures: 0 };
         window.acknowledge([{ ...span, type: handBack, dueMs: next.dueMs, history }], lock, attemptsMax);
         model.set(offset, next);
       } else if (kind === "accept" && offset !== undefined) {

@@ -29,12 +29,23 @@ export interface Span {
 /** A type of acknowledgement: a release that does not use an attempt. */
 export const handBack = -1;
 
+/** What the members pass on from one delivery to the next. */
+export type History = Pick<ShareRange, "failures" | "sparedSinceMs" | "sparedFailures">;
+
+export function isSameHistory(one: History, other: History): boolean {
+  return (
+    one.failures === other.failures &&
+    one.sparedSinceMs === other.sparedSinceMs &&
+    one.sparedFailures === other.sparedFailures
+  );
+}
+
 export interface Acknowledgement extends Span {
   readonly type: number;
   /** Of a release: the records are not delivered before this time. */
   readonly dueMs?: number;
   /** Of a release: replaces what the ranges say. */
-  readonly history?: Pick<ShareRange, "failures" | "sparedSinceMs"> | undefined;
+  readonly history?: History | undefined;
   /** The records have failed. Accepted ones have become dead letters. */
   readonly isFailure?: boolean;
   /** Of a renewal. */
@@ -73,9 +84,8 @@ interface LoadOptions {
   readonly reservation?: Lock | null;
 }
 
-/** While new records wait, it takes this many outcomes of other records to give a due one its turn. */
-const outcomesPerRetry = 2;
-const fresh = { state: available, deliveryCount: 0, failures: 0, dueMs: 0, sparedSinceMs: 0, isHeld: false };
+const noHistory: History = { failures: 0, sparedSinceMs: 0, sparedFailures: 0 };
+const fresh = { state: available, deliveryCount: 0, dueMs: 0, isHeld: false, ...noHistory };
 
 export const sizeOf = ({ first, last }: Span): number => last - first + 1;
 export const hasFailed = ({ state }: ShareRange): boolean => state >= rejected;
@@ -90,7 +100,7 @@ export function isWellFormed({ ranges, end }: Pick<ShareState, "end" | "ranges">
     range.last < end &&
     [available, rejected, exhausted].some((state) => state === range.state) &&
     range.deliveryCount <= 100 &&
-    [range.deliveryCount, range.failures, range.dueMs, range.sparedSinceMs].every(
+    [range.deliveryCount, range.failures, range.dueMs, range.sparedSinceMs, range.sparedFailures].every(
       (value) => value >= 0 && value <= 2 ** 52,
     );
   return ranges.every(isValid) && lagOf({ ranges, end }, 0, 0) <= limits.shareUnfinishedRecordsMax;
@@ -142,7 +152,12 @@ export class DeliveryWindow {
   }
 
   get start(): number {
-    return Math.min(this.#ranges[0]?.first ?? this.#end, this.delayed.start);
+    return Math.min(this.undelayedStart, this.delayed.start);
+  }
+
+  /** The span counts from here, so that a delay stops no other record. */
+  get undelayedStart(): number {
+    return this.#ranges[0]?.first ?? this.#end;
   }
 
   get end(): number {
@@ -197,7 +212,7 @@ export class DeliveryWindow {
 
   /** True if no further record may enter. */
   isFull(spanMax: number): boolean {
-    return this.#end - this.start >= spanMax || this.#room <= 0;
+    return this.#end - this.undelayedStart >= spanMax || this.#room <= 0;
   }
 
   /** Makes the offsets from `end` to `last` available, or as many of them as fit. */
@@ -207,10 +222,7 @@ export class DeliveryWindow {
     if (this.#end > first) this.#push(rangeOf({ ...fresh, first, last: this.#end - 1 }));
   }
 
-  /**
-   * Makes up to `count` due records available. They take turns with other waiting records, and get none from
-   * failures that spend no attempt. Bad jobs thus cannot keep the workers from the good ones behind them.
-   */
+  /** Makes up to `count` due records available. While other records wait, they need turns (`turnsFor`). */
   resume(nowMs: number, count: number, othersWait: boolean): void {
     if (this.delayed.nextDueMs > nowMs || this.availableFrom(0)?.dueMs) return;
     const turns = othersWait ? Math.min(count, Math.floor(this.#retryTurns)) : count;
@@ -301,11 +313,10 @@ export class DeliveryWindow {
   acknowledge(acknowledgements: readonly Acknowledgement[], lock: Lock, attemptsMax: number): void {
     for (const span of acknowledgements) this.#requireHeld(span, lock.memberId);
     this.#edit(acknowledgements, (part, acknowledgement) => {
-      const { type, isExcused, isFailure, history } = acknowledgement;
+      const { type, isExcused, isFailure } = acknowledgement;
       if (type === acknowledgeType.renew) return { ...part, lock: isExcused ? { ...lock, isExcused } : lock };
       this.#revision++;
-      if (type !== handBack || (isFailure && !history?.sparedSinceMs))
-        this.#retryTurns += sizeOf(part) / outcomesPerRetry;
+      this.#retryTurns += sizeOf(part) * turnsFor(acknowledgement);
       if (type === handBack || type === acknowledgeType.release)
         return this.#returned(part, acknowledgement, attemptsMax);
       if (type === acknowledgeType.reject) return this.#failed(part, rejected);
@@ -425,28 +436,38 @@ export class DeliveryWindow {
   }
 }
 
+/**
+ * How many due records may go ahead of new ones for each of these outcomes. A failure pays for its own retry,
+ * unless it spends no attempt. Many bad jobs thus cannot keep the workers from the good ones behind them.
+ */
+function turnsFor({ type, dueMs, isFailure, history }: Acknowledgement): number {
+  if (type !== handBack) return 0.5;
+  if (isFailure) return history?.sparedSinceMs ? 0 : 1;
+  return dueMs ? 0.5 : 0;
+}
+
 function continues(before: ShareRange, range: ShareRange): boolean {
   return (
     before.last === range.first - 1 &&
     before.state === range.state &&
     before.deliveryCount === range.deliveryCount &&
-    before.failures === range.failures &&
     before.dueMs === range.dueMs &&
-    before.sparedSinceMs === range.sparedSinceMs &&
+    isSameHistory(before, range) &&
     before.isHeld === range.isHeld
   );
 }
 
-function rangeOf({ first, last, state, deliveryCount, failures, dueMs, sparedSinceMs }: ShareRange): Range {
-  const stored = { first, last, state, deliveryCount, failures, dueMs, sparedSinceMs };
+function rangeOf(range: ShareRange): Range {
+  const { first, last, state, deliveryCount, failures, dueMs, sparedSinceMs, sparedFailures } = range;
+  const stored = { first, last, state, deliveryCount, failures, dueMs, sparedSinceMs, sparedFailures };
   return { ...stored, isHeld: false, lock: null, cohort: 0, lostBy: null };
 }
 
 function storedOf(range: Range): ShareRange {
-  const { first, last, state, deliveryCount, failures, dueMs, sparedSinceMs } =
+  const { first, last, state, deliveryCount, failures, dueMs, sparedSinceMs, sparedFailures } =
     range.lock === null ? range : undelivered(range);
   const isHeld = range.lock?.canReclaim === true;
-  return { first, last, state, deliveryCount, failures, dueMs, sparedSinceMs, isHeld };
+  return { first, last, state, deliveryCount, failures, dueMs, sparedSinceMs, sparedFailures, isHeld };
 }
 
 function delivered(part: Range, lock: Lock): Range {

@@ -12,5 +12,6 @@ export function shareRanges(versions: string): FieldSchema {
     field("dueMs", "int64", "0+; tag 1"),
     field("sparedSinceMs", "int64", "0+; tag 2"),
     field("isHeld", "bool", "0+; tag 3"),
+    field("sparedFailures", "int32", "0+; tag 4"),
   ]);
 }

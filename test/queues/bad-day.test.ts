@@ -48,6 +48,21 @@ describe("with the default policy", () => {
     }
   });
 
+  it("bad jobs among good ones are no outage, even when only they are left", async () => {
+    const queue = await open(numbered(1_000), 3);
+    const eachRecord = ({ value }: { value: unknown }) => Number(value) % 100 === 50 && fail();
+    for (const _ of numbered(2)) queue.start({ eachRecord });
+    await queue.accepted(1_000, 15_000);
+    expect(await queue.deadLetters()).toHaveLength(10);
+  });
+
+  it("a handler reaches the fallback of its third attempt during an outage", async () => {
+    const queue = await open(numbered(100));
+    queue.start({ eachRecord: (_, { attempt }) => attempt < 3 && fail() });
+    await queue.accepted(100, 12_000);
+    expect(await queue.deadLetters()).toEqual([]);
+  });
+
   it("a failing service gets few calls for each job of a backlog", async () => {
     const queue = await open(numbered(2_000));
     const worker = queue.start({ eachRecord: () => queue.work(5).then(fail) });
@@ -136,6 +151,24 @@ describe("a delayed job", () => {
     await queue.until(() => worker.counts().deadLettered > 0, 15_000);
   });
 
+  it("gets its turn behind a backlog in which everything is postponed", async () => {
+    const queue = await open(numbered(3_000));
+    const seen = new Set<number>();
+    const eachRecord = async ({ offset }: { offset: number }): Promise<void> => {
+      await queue.work(200);
+      if (seen.size < seen.add(offset).size) throw retryAfter(1_000);
+    };
+    queue.start({ eachRecord });
+    await queue.accepted(1, 5_000);
+  });
+
+  it("does not count towards share.partition.max.record.locks", async () => {
+    const queue = await open(["later"], 1, { "group.share.partition.max.record.locks": 100 });
+    queue.start({ eachRecord: ({ value }) => value === "later" && Promise.reject(retryAfter(3_600_000)) });
+    for (const _ of numbered(3)) await queue.add(numbered(100));
+    await queue.accepted(300, 5_000);
+  });
+
   it("is not lost with the tail of __consumer_offsets", async () => {
     const queue = await open([], 3, { "offsets.topic.replication.factor": 2, "min.insync.replicas": 1 });
     const { cluster, world } = queue;
@@ -173,6 +206,13 @@ describe("a delayed job", () => {
     cluster.node(1).crash({ kind: "process" });
     cluster.node(1).start();
     await queue.until(() => done.size === 6, 100_000);
+  });
+
+  it("does not apply the brake on Apache Kafka if it was postponed", async () => {
+    const queue = await open([...numbered(100), "good"]);
+    queue.actLikeKafka();
+    queue.start({ eachRecord: ({ value }) => value !== "good" && Promise.reject(retryAfter(60_000)) });
+    await queue.accepted(1, 5_000);
   });
 
   it("holds up its worker only on Apache Kafka, which the worker says", async () => {
@@ -370,6 +410,30 @@ describe("a running job", () => {
     expect(starts).toEqual(["suspect", "suspect", "long", "quick"]);
   });
 
+  it("does not keep the others waiting with its renewals over a slow link", async () => {
+    const queue = await open(["long"]);
+    const eachRecord = ({ value }: { value: unknown }): unknown => value === "long" && never;
+    const worker = queue.start({ eachRecord }, {}, queue.world.addNode("worker").start());
+    await queue.until(() => worker.counts().running === 1);
+    queue.world.fabric.setDelay("worker", "n1", [600, 600]);
+    queue.world.fabric.setDelay("n1", "worker", [600, 600]);
+    await queue.world.runFor(3_000);
+    await queue.add(numbered(100));
+    await queue.accepted(100, 40_000);
+    expect(worker.counts()).toMatchObject({ running: 1, lost: 0 });
+  });
+
+  it("delays a shutdown by less than Docker's grace period if its broker is away", async () => {
+    const queue = await open(["job"]);
+    const worker = queue.start({ eachRecord: () => queue.work(2_000) });
+    await queue.until(() => worker.counts().running === 1);
+    queue.cluster.node(1).crash({ kind: "process" });
+    await queue.world.runFor(3_000);
+    const startedMs = nowOf(queue);
+    await queue.cluster.run(worker.close());
+    expect(nowOf(queue) - startedMs).toBeLessThan(7_000);
+  });
+
   it("finishes during a shutdown in a group that forbids renewals", async () => {
     const queue = await open(["job"]);
     const set = { "share.renew.acknowledge.enable": "false" };
@@ -390,6 +454,16 @@ it("long jobs are spread over the idle workers", async () => {
   await queue.add(numbered(16));
   await queue.world.runFor(1_000);
   expect(workers.map((one) => one.counts().running)).toEqual([4, 4, 4, 4]);
+});
+
+it("a worker soon takes a burst that the others of its group cannot", async () => {
+  const queue = await open([]);
+  await queue.cluster.run(queue.cluster.admin.createTopics([{ name: "mail", partitions: 1 }]));
+  for (const _ of numbered(10)) queue.start({ eachRecord: () => {} }, readerOf("mail"));
+  const worker = queue.start({ concurrency: 200, eachRecord: () => never });
+  await queue.world.runFor(3_000);
+  await queue.add(numbered(150));
+  await queue.until(() => worker.counts().running === 150, 700);
 });
 
 it("a worker warns when its group starts at the end of an added topic", async () => {
@@ -417,4 +491,19 @@ it.each([
   await queue.accepted(1);
   const [letters] = await cluster.run(cluster.admin.describeConfigs([{ type: "topic", name: "jobs-dlq" }]));
   expect(letters!.configs.find(({ name }) => name === "retention.ms")!.value).toBe(expected);
+});
+
+it("a dead-letter topic of several queues gets the longest of their retentions", async () => {
+  const queue = await open(["job"]);
+  const { cluster } = queue;
+  const days = { forty: 40, fifty: 50, thirty: 30 };
+  for (const [name, count] of Object.entries(days)) {
+    const configs = { "retention.ms": String(count * 86_400_000) };
+    await cluster.run(cluster.admin.createTopics([{ name, partitions: 1, configs }]));
+  }
+  const topics = ["jobs", "missing", ...Object.keys(days)].flatMap((name) => readerOf(name).topics);
+  queue.start({ onError: deadLetter({ topic: () => "failed" }), eachRecord: () => {} }, { topics });
+  await queue.accepted(1);
+  const [letters] = await cluster.run(cluster.admin.describeConfigs([{ type: "topic", name: "failed" }]));
+  expect(letters!.configs.find(({ name }) => name === "retention.ms")!.value).toBe("4320000000");
 });

@@ -112,6 +112,13 @@ describeOnClusters("a share consumer", { timeout: 90_000 }, (kind) => {
     expect(workers.exitCodes).toEqual([0]);
   });
 
+  it("writes a dead letter for a job whose uncaught exception makes its workers close", async () => {
+    await using queue = await open(["uncaught"], shortLocks);
+    await using workers = new WorkerProcesses(queue, 1, 10);
+    await until("the job is finished", () => workers.offsets("accepted").has(0));
+    expect([workers.kills, await queue.deadLetters()]).toMatchObject([3, [{ value: "uncaught" }]]);
+  });
+
   it("names a blocked event loop as the cause of a lost lock", async () => {
     await using queue = await open(["heavy"], { settings: { "share.record.lock.duration.ms": 1_000 } });
     let reason: unknown;

@@ -1,4 +1,4 @@
-// test: workers on simulated brokers. What needs the broker's delays and reclaimed locks is in bad-day.test.ts.
+// test: workers on simulated brokers. Tests of delays and reclaimed locks are in bad-day.test.ts.
 import { once } from "node:events";
 import { describe, expect, it } from "vitest";
 import { deadLetter, json, retry, retryTopics, topic } from "../../client/index.ts";
@@ -340,7 +340,7 @@ describe("interrupted jobs", () => {
 });
 
 describe("a loop", () => {
-  it("learns that an acknowledgement failed when the same leader restarts, unless it can reclaim", async () => {
+  it("learns of a failed acknowledgement when its leader restarts, unless it can reclaim", async () => {
     const { cluster, consumer, events, actLikeKafka } = await open(["job"]);
     actLikeKafka();
     const loop = consumer().records();

@@ -1,5 +1,5 @@
 // test: a worker process. It logs what it acquires, runs and has accepted, one JSON array per line, with
-// the machine's monotonic time. The job "poison" kills it.
+// the machine's monotonic time. The job "poison" kills it, and "uncaught" does so while it closes.
 import { appendFileSync, openSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ShareConsumer, string, topic } from "../../client/index.ts";
@@ -33,10 +33,24 @@ const worker = new ShareConsumer({
       print("accepted", nowMs(), event.offsets);
   },
 });
+
+function crashWhileClosing(): Promise<never> {
+  process.once("uncaughtException", () => {
+    void worker.close();
+    setTimeout(() => process.kill(process.pid, "SIGKILL"), 500);
+  });
+  return new Promise(() => {
+    setImmediate(() => {
+      throw new Error("nothing catches this");
+    });
+  });
+}
+
 await worker.run({
   concurrency: 100,
   eachRecord: async ({ offset, value }) => {
     if (value === "poison") process.kill(process.pid, "SIGKILL");
+    if (value === "uncaught") await crashWhileClosing();
     await sleep(Number(jobMs));
     print("ran", nowMs(), [offset]);
   },

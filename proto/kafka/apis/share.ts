@@ -106,9 +106,10 @@ function acknowledgedTopics(prefix: string, ...more: FieldSchema[]): FieldSchema
         field("acknowledgeTypes", "[]int8", "0+"),
         // Ottla extensions. With a release: no member gets the records for this long.
         field("delayMs", "int64", "0+; tag 10000; ignorable"),
-        // With a release: what the next delivery tells its member. -1 keeps both values.
+        // With a release: what the next delivery tells its member. -1 keeps all three values.
         field("failures", "int32", "0+; tag 10001; ignorable; = -1"),
         field("sparedSinceMs", "int64", "0+; tag 10002; ignorable"),
+        field("sparedFailures", "int32", "0+; tag 10005; ignorable"),
         // The records have failed. Accepted ones have become dead letters.
         field("isFailure", "bool", "0+; tag 10003; ignorable"),
         // With a renewal: the delivery does not count if the member dies.
@@ -171,11 +172,12 @@ export const ShareFetch = defineApi("ShareFetch", {
           field("deliveryCount", "int16", "0+"),
           field("failures", "int32", "0+; tag 10000"),
           field("sparedSinceMs", "int64", "0+; tag 10001"),
+          field("sparedFailures", "int32", "0+; tag 10002"),
         ]),
         ...lockEpochs(["; tag 10000", "; tag 10001"]),
         // The claims that were granted.
         list("reclaimed", "Reclaimed", "0+; tag 10002", offsets),
-        // How many of the topic's records at this broker have failed since one succeeded. Sent once per topic.
+        // How many of the topic's records at this broker have failed since one succeeded; once per topic.
         field("failingRecords", "int32", "0+; tag 10003"),
         // Unfinished records that were deleted from the log, and that no member has heard of yet.
         field("deletedRecords", "int64", "0+; tag 10004"),
@@ -254,7 +256,7 @@ export const DescribeShareGroupOffsets = defineApi("DescribeShareGroupOffsets", 
           ...error,
           // The part of the lag that members hold now.
           field("heldRecords", "int64", "0+; tag 10000; = -1"),
-          // Records that were rejected, ran out of attempts or became dead letters since the offset was last set.
+          // Records that were rejected, ran out of attempts or became dead letters since the last reset.
           field("failedRecords", "int64", "0+; tag 10001; = -1"),
           // Why the partition delivers nothing although records wait, with the remedy.
           field("problem", "string", "0+; tag 10002"),

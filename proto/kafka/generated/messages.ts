@@ -2288,6 +2288,7 @@ export interface ShareFetchRequestAcknowledgementBatch {
   delayMs: number;
   failures: number;
   sparedSinceMs: number;
+  sparedFailures: number;
   isFailure: boolean;
   isExcused: boolean;
 }
@@ -2348,6 +2349,7 @@ export interface ShareFetchResponseAcquiredRecords {
   deliveryCount: number;
   failures: number;
   sparedSinceMs: number;
+  sparedFailures: number;
 }
 
 export interface ShareFetchResponseReclaimed {
@@ -2391,6 +2393,7 @@ export interface ShareAcknowledgeRequestAcknowledgementBatch {
   delayMs: number;
   failures: number;
   sparedSinceMs: number;
+  sparedFailures: number;
   isFailure: boolean;
   isExcused: boolean;
 }
@@ -2521,6 +2524,7 @@ export interface DescribeShareGroupOffsetsResponseRange {
   dueMs: number;
   sparedSinceMs: number;
   isHeld: boolean;
+  sparedFailures: number;
 }
 
 export interface AlterShareGroupOffsetsRequest {
@@ -2550,6 +2554,7 @@ export interface AlterShareGroupOffsetsRequestRange {
   dueMs: number;
   sparedSinceMs: number;
   isHeld: boolean;
+  sparedFailures: number;
 }
 
 export interface AlterShareGroupOffsetsResponse {
@@ -2781,6 +2786,7 @@ export interface ShareStateValueRange {
   dueMs: number;
   sparedSinceMs: number;
   isHeld: boolean;
+  sparedFailures: number;
 }
 
 export interface SharePageKey {
@@ -2803,6 +2809,7 @@ export interface SharePageValueRange {
   dueMs: number;
   sparedSinceMs: number;
   isHeld: boolean;
+  sparedFailures: number;
 }
 
 export interface OffsetCommitKey {

@@ -688,6 +688,8 @@ export interface ShareRange {
   sparedSinceMs: number;
   /** A member that can reclaim the records held them, so the next leader reserves them for a moment. */
   isHeld: boolean;
+  /** Failures that were put down to an outage, and are not among `failures`. */
+  sparedFailures: number;
 }
 
 export const shareRangeTable: MessageTable<ShareRange> = {
@@ -701,6 +703,7 @@ export const shareRangeTable: MessageTable<ShareRange> = {
     { id: 6, name: "dueMs", type: "sint64" },
     { id: 7, name: "sparedSinceMs", type: "sint64" },
     { id: 8, name: "isHeld", type: "bool" },
+    { id: 9, name: "sparedFailures", type: "uint32" },
   ],
 };
 

@@ -141,7 +141,7 @@ function acknowledgementsOf(
   const runs: (Acknowledgement & { last: number; type: number })[] = [];
   const typeMax = isRenewAck ? acknowledgeType.renew : acknowledgeType.reject;
   for (const batch of batches) {
-    const { firstOffset, lastOffset, acknowledgeTypes: types, delayMs, failures, sparedSinceMs } = batch;
+    const { firstOffset, lastOffset, acknowledgeTypes: types, delayMs, failures } = batch;
     const invalid = (text: string): BrokerError =>
       new BrokerError("INVALID_REQUEST", `the acknowledgement of ${firstOffset} to ${lastOffset} ${text}`);
     if (firstOffset > lastOffset || firstOffset <= (runs.at(-1)?.last ?? -1))
@@ -150,10 +150,11 @@ function acknowledgementsOf(
       throw invalid(`has ${types.length} types; it needs one, or one for each offset`);
     if (delayMs < 0 || delayMs > limits.runRetryDelayMsMax)
       throw invalid(`has a delay of ${delayMs} ms; the most is ${limits.runRetryDelayMsMax}`);
+    const sparedSinceMs = Math.min(Math.max(0, batch.sparedSinceMs), 2 ** 52);
+    const sparedFailures = Math.max(0, batch.sparedFailures);
     const details = {
       dueMs: delayMs > 0 && nowMs !== null ? Math.ceil(nowMs) + delayMs : 0,
-      history:
-        failures < 0 ? undefined : { failures, sparedSinceMs: Math.min(Math.max(0, sparedSinceMs), 2 ** 52) },
+      history: failures < 0 ? undefined : { failures, sparedSinceMs, sparedFailures },
       isFailure: batch.isFailure,
       isExcused: batch.isExcused,
     };

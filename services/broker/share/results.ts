@@ -108,6 +108,7 @@ export class ShareResults {
           deliveryCount: span.deliveryCount,
           failures: hasExtensions ? span.failures : 0,
           sparedSinceMs: hasExtensions ? span.sparedSinceMs : 0,
+          sparedFailures: hasExtensions ? span.sparedFailures : 0,
         })),
         ...(grant ?? noGrant),
         reclaimed: more.reclaimed.map(({ first, last }) => ({ firstOffset: first, lastOffset: last })),
