@@ -167,6 +167,7 @@ export class LeaderSession implements FetchCandidate {
       this.reset(new ClientError("CONNECTION_LOST", `the connection to broker ${this.brokerId} closed`));
     const nowMs = this.#nowMs;
     for (const partition of this.partitions) {
+      if (partition.size === 0) continue;
       const isOver = ({ start }: Lock): boolean => nowMs >= start.latestMs + this.#lockMs;
       partition.giveUp(isOver);
       const expired = partition.open().filter(isOver);
