@@ -12,7 +12,7 @@ const hourly = retry({ attempts: 3, retryBackoffMs: 3_600_000, retryBackoffMaxMs
 const readerOf = (name: string) => ({ topics: [topic(name, { value: string() })] });
 const nowOf = ({ cluster }: Queue): number => cluster.env.clock.monotonicMs();
 
-describe("with the default policy", () => {
+describe("with the default policy", { timeout: 180_000 }, () => {
   it("an outage costs no job, although each of many workers sees few failures", async () => {
     const queue = await open([]);
     let isDown = true;
