@@ -31,6 +31,12 @@ describeOnClusters("transactions", {}, (clusterKind) => {
     return ends.map(({ offset }, index) => offset === stable[index]!.offset);
   }
 
+  /** Other suites share the Apache Kafka node, and some leave a transaction open. */
+  async function ownOngoing(): ReturnType<Admin["listTransactions"]> {
+    const ongoing = await admin.listTransactions({ states: ["Ongoing"] });
+    return ongoing.filter(({ transactionalId }) => transactionalId.startsWith(run));
+  }
+
   async function committed(): Promise<string[]> {
     await using consumer = new Consumer({ bootstrap: running.bootstrap, isolation: "readCommitted" });
     await consumer.assign([{ topic, from: "earliest" }]);
@@ -45,10 +51,7 @@ describeOnClusters("transactions", {}, (clusterKind) => {
     const transaction = producer.beginTransaction();
     await transaction.send({ topic, partition: 1, value: "open" });
 
-    // Other suites share the Apache Kafka node.
-    const ongoing = await admin.listTransactions({ states: ["Ongoing"] });
-    const listed = ongoing.find(({ transactionalId }) => transactionalId === id);
-    expect(listed).toMatchObject({ transactionalId: id, state: "Ongoing" });
+    expect(await ownOngoing()).toMatchObject([{ transactionalId: id, state: "Ongoing" }]);
     expect(await admin.listTransactions({ openForMs: 3_600_000 })).toEqual([]);
     const [described] = await admin.describeTransactions([id]);
     const { producerId, producerEpoch } = described!;
@@ -66,7 +69,7 @@ describeOnClusters("transactions", {}, (clusterKind) => {
 
     await admin.fenceProducers([id]);
     await expect.poll(stableEnds).toEqual([true, true]);
-    expect(await admin.listTransactions({ states: ["Ongoing"] })).toEqual([]);
+    expect(await ownOngoing()).toEqual([]);
     await expect(transaction.commit()).rejects.toMatchObject({ name: "ClientError" });
     expect(await committed()).toEqual([]);
   });
