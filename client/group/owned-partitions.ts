@@ -108,7 +108,11 @@ export class OwnedPartitions {
     const gone = lost.then(() => {
       isLost = true;
     });
-    const workEnded = Promise.all([assigned.waitForLoops(partitions), this.#callRuns(partitions, "revoked")]);
+    let areRunsBusy = true;
+    const runsEnded = this.#callRuns(partitions, "revoked").then(() => {
+      areRunsBusy = false;
+    });
+    const workEnded = Promise.all([assigned.waitForLoops(partitions), runsEnded]);
     // A fifth of the time is for the commit and the listeners.
     await this.#wait(Promise.race([workEnded, gone]), leftMs() * 0.8);
     if (!isLost && settings.autoCommit) {
@@ -122,6 +126,8 @@ export class OwnedPartitions {
     if (isLost) await this.#wait(this.#callListener(settings.onLost, partitions), leftMs());
     else await this.#wait(Promise.race([this.#callListener(settings.onRevoked, partitions), gone]), leftMs());
     this.#remove(partitions);
+    // A handler that is still running could otherwise commit under the member's next generation.
+    if (areRunsBusy) void this.#callRuns(partitions, "lost");
     this.#emit(isLost ? "partitionsLost" : "partitionsRevoked", partitions);
   }
 

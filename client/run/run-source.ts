@@ -40,7 +40,8 @@ export interface RunBatch<R> extends TopicPartition {
 
 /**
  * Called when partitions are about to be revoked, or are lost. The run starts no more of their records, and
- * the promise resolves once running handlers have ended and `processed` was called for them.
+ * the promise resolves once running handlers have ended and `processed` was called for them. If the
+ * partitions go before that, it is called again with "lost".
  */
 export type RevokedListener = (
   partitions: readonly TopicPartition[],

@@ -1,4 +1,4 @@
-// test: explicit offsets in a transaction, from a consumer that is outside its group.
+// test: explicit offsets in a transaction, from a consumer that has lost its group or its partition.
 import { describe, expect, it } from "vitest";
 import type { ConsumerClient } from "../../client/consumer/consumer.ts";
 import type { GroupOffsets } from "../../client/group/offset-commit.ts";
@@ -64,6 +64,36 @@ describe.each(["classic", "consumer"] as const)("with the %s protocol", (groupPr
     await cluster.run(consumer.close());
     await copy(held, 3, consumer.groupMetadata());
     expect(await results()).toEqual(["a", "b", "c"]);
+  });
+
+  it("a handler that outlasts the revocation of its partition is fenced", async () => {
+    const shop = await Shop.open(["a"]);
+    await shop.create("offers");
+    const { env, bootstrap } = shop.cluster;
+    const outcomes: string[] = [];
+    const start = (name: string, before: Promise<void>): Promise<ConsumerClient> => {
+      const producer = new ProducerClient(env, { bootstrap, transactionalId: name });
+      const offsets = [{ topic: "orders", partition: 0, offset: 1 }];
+      const copy = async (consumer: ConsumerClient): Promise<void> => {
+        await before;
+        const committed = producer.transaction(async (tx) => {
+          await tx.send({ topic: "results", value: name });
+          await tx.sendOffsets({ offsets, group: () => consumer.groupMetadata() });
+        });
+        outcomes.push(await committed.then(() => name).catch(({ code }) => code));
+      };
+      const options = { groupProtocol, rebalanceTimeoutMs: 4_000 };
+      return shop.run((consumer) => ({ eachRecord: () => copy(consumer) }), options);
+    };
+    const gate = Promise.withResolvers<void>();
+    const slow = await start("slow", gate.promise);
+    await shop.cluster.run(slow.subscribe(["offers"]));
+    await start("next", Promise.resolve());
+    await shop.cluster.until("the next owner has committed", () => outcomes.length === 1);
+    await shop.cluster.until("the slow member has another partition", () => slow.assignment().length === 1);
+    gate.resolve();
+    await shop.cluster.until("the slow handler has ended", () => outcomes.length === 2);
+    expect([outcomes, await shop.read("results")]).toEqual([["next", "COMMIT_FENCED"], ["next"]]);
   });
 
   describe.each(["close", "unsubscribe"] as const)("after %s", (leave) => {

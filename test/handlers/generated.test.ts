@@ -75,7 +75,7 @@ const events = [
 ];
 
 // Each has found a race that is rare among the others.
-it.each([283, 297, 1018, 1254, 1262, 1986, 3359, 3443, 4088, 4983])(
+it.each([283, 297, 1018, 1254, 1262, 1986, 3359, 3443, 4088, 4983, 800427])(
   "scenario %i keeps the rules of the model",
   async (seed) => {
     expect((await runScenario(scenarioOf(seed))).violation).toBe(null);
