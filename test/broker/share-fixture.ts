@@ -145,6 +145,17 @@ class Worker {
       .join(" ");
   }
 
+  /** Claims records of the last fetch. Returns an error's name, or the granted ranges. */
+  async reclaim(firstOffset: number, lastOffset: number): Promise<string> {
+    const { stateEpoch, logEpoch } = this.last.responses[0]!.partitions[0]!;
+    const claims = [{ firstOffset, lastOffset, stateEpoch, logEpoch }];
+    const request = { ...this.#request([], claims), maxRecords: 0, wantsExtensions: true };
+    const { responses } = await this.#fixture.cluster.run(this.connection.request(apis.ShareFetch, request));
+    const { errorCode, reclaimed } = responses[0]!.partitions[0]!;
+    if (errorCode !== 0) return errorName(errorCode);
+    return reclaimed.map((one) => `${one.firstOffset}-${one.lastOffset}`).join(" ");
+  }
+
   async acknowledge(firstOffset: number, lastOffset: number, type: number, expected = "NONE"): Promise<void> {
     const request = {
       ...this.#request([{ firstOffset, lastOffset, acknowledgeTypes: [type] }]),
@@ -156,8 +167,9 @@ class Worker {
     expect(errorName(responses[0]!.partitions[0]!.errorCode)).toBe(expected);
   }
 
-  #request(acknowledgementBatches: object[]) {
-    const topics = [{ topicId: this.#fixture.topic().topicId, partitions: [{ acknowledgementBatches }] }];
+  #request(acknowledgementBatches: object[], claims: object[] = []) {
+    const partitions = [{ acknowledgementBatches, claims }];
+    const topics = [{ topicId: this.#fixture.topic().topicId, partitions }];
     return { groupId, memberId: this.#memberId, shareSessionEpoch: this.#epoch++, topics };
   }
 }

@@ -80,6 +80,15 @@ describe("failures", () => {
     expect(await worker.fetch()).toBe("NOT_LEADER_OR_FOLLOWER");
   });
 
+  it("a leader that was replaced unawares grants no claim", async () => {
+    const { queue, worker, cluster } = await holding();
+    expect(await worker.reclaim(0, 9)).toBe("0-9");
+    const { leader } = queue;
+    for (const id of [1, 2, 3]) if (id !== leader) cluster.world.fabric.partition(`n${leader}`, `n${id}`);
+    await cluster.until("it has a successor", () => queue.leader !== leader);
+    expect(await worker.reclaim(0, 9)).toBe("NOT_LEADER_OR_FOLLOWER");
+  });
+
   it("a broker's pause does not count against locks, but a worker's does", async () => {
     const patient = { "broker.session.timeout.ms": 20_000, "controller.quorum.election.timeout.ms": 8_000 };
     const { queue, worker, cluster } = await holding({ "share.record.lock.duration.ms": 1_000 }, patient);

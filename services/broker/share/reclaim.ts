@@ -26,8 +26,10 @@ export async function reclaim(deps: BrokerDeps, request: Request, results: Share
       return;
     }
     if (shared.window === null) await withTimeout(deps.clock, loadTimeoutMs, shared.whenStored());
-    if (!shared.isCurrent || claims.some(({ logEpoch }) => logEpoch > shared.replica.leaderEpoch))
-      result.fetchError = notLeader;
+    // A leader that does not know of its successor would grant records that were accepted or locked there.
+    const isConfirmed = (await deps.leadership.confirm([shared.replica])).has(shared.replica);
+    const isBehind = claims.some(({ logEpoch }) => logEpoch > shared.replica.leaderEpoch);
+    if (!isConfirmed || !shared.isCurrent || isBehind) result.fetchError = notLeader;
     else if (shared.window === null) result.fetchError = shared.loadError ?? notLoaded;
     else result.reclaimed = shared.reclaim(spansOf(claims), memberOf(deps, request));
   };
