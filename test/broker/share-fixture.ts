@@ -145,12 +145,17 @@ class Worker {
       .join(" ");
   }
 
-  /** Claims records of the last fetch. Returns an error's name, or the granted ranges. */
-  async reclaim(firstOffset: number, lastOffset: number): Promise<string> {
+  /** Claims records of the last fetch, without advancing the time. */
+  sendClaim(firstOffset: number, lastOffset: number): Promise<ResponseOf<"ShareFetch">> {
     const { stateEpoch, logEpoch } = this.last.responses[0]!.partitions[0]!;
     const claims = [{ firstOffset, lastOffset, stateEpoch, logEpoch }];
     const request = { ...this.#request([], claims), maxRecords: 0, wantsExtensions: true };
-    const { responses } = await this.#fixture.cluster.run(this.connection.request(apis.ShareFetch, request));
+    return this.connection.request(apis.ShareFetch, request);
+  }
+
+  /** Returns an error's name, or the granted ranges. */
+  async reclaim(firstOffset: number, lastOffset: number): Promise<string> {
+    const { responses } = await this.#fixture.cluster.run(this.sendClaim(firstOffset, lastOffset));
     const { errorCode, reclaimed } = responses[0]!.partitions[0]!;
     if (errorCode !== 0) return errorName(errorCode);
     return reclaimed.map((one) => `${one.firstOffset}-${one.lastOffset}`).join(" ");

@@ -89,6 +89,17 @@ describe("failures", () => {
     expect(await worker.reclaim(0, 9)).toBe("NOT_LEADER_OR_FOLLOWER");
   });
 
+  it("a claim whose connection closes while it waits locks nothing", async () => {
+    const { queue, worker, cluster } = await holding();
+    // The leader waits for this follower before it asks the controller whether it still leads.
+    cluster.node(queue.topic().partitions[0]!.replicas[1]!).machine.pause(300);
+    worker.sendClaim(0, 9).catch(() => {});
+    await cluster.world.runFor(50);
+    worker.connection.close();
+    await cluster.world.runFor(1_000);
+    expect(await (await queue.worker("b")).fetch(100, 5_000)).toBe("0-9#2");
+  });
+
   it("a broker's pause does not count against locks, but a worker's does", async () => {
     const patient = { "broker.session.timeout.ms": 20_000, "controller.quorum.election.timeout.ms": 8_000 };
     const { queue, worker, cluster } = await holding({ "share.record.lock.duration.ms": 1_000 }, patient);

@@ -56,7 +56,7 @@ export async function handleShareFetch(
   const fetch = new WaitingFetch(deps, { request, context, session, results });
   await acknowledge(deps, request, session, results);
   if (request.maxRecords > 0) await fetch.run();
-  else await reclaim(deps, request, results);
+  else await reclaim(deps, request, session, results);
   return results.response(owner.groupId);
 }
 

@@ -1,6 +1,7 @@
 // shell: the claims of a ShareFetch, with which a member asks for the locks that it had at another leader or
 // on another connection.
 import { withTimeout } from "../../../base/with-timeout.ts";
+import type { ShareSession } from "../../../cluster/share/sessions.ts";
 import { SharePartition } from "../../../cluster/share/share-partition.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { RequestOf } from "../../../proto/kafka/apis.ts";
@@ -14,9 +15,15 @@ type Claims = Request["topics"][number]["partitions"][number]["claims"];
 
 const loadTimeoutMs = 500;
 const notLoaded = new BrokerError("OFFSET_NOT_AVAILABLE", "the new leader is loading the group's progress");
+const sessionEnded = new BrokerError("SHARE_SESSION_NOT_FOUND", "the share session ended during the claim");
 
 /** A partition gets a fetch error if the member should ask again. Otherwise what is not granted is lost. */
-export async function reclaim(deps: BrokerDeps, request: Request, results: ShareResults): Promise<void> {
+export async function reclaim(
+  deps: BrokerDeps,
+  request: Request,
+  session: ShareSession,
+  results: ShareResults,
+): Promise<void> {
   const { leader } = deps.shares;
   const serve = async (result: PartitionResult, claims: Claims): Promise<void> => {
     const replica = results.replicaOf(result);
@@ -31,6 +38,7 @@ export async function reclaim(deps: BrokerDeps, request: Request, results: Share
     const isBehind = claims.some(({ logEpoch }) => logEpoch > shared.replica.leaderEpoch);
     if (!isConfirmed || !shared.isCurrent || isBehind) result.fetchError = notLeader;
     else if (shared.window === null) result.fetchError = shared.loadError ?? notLoaded;
+    else if (!session.isOpen) result.fetchError = sessionEnded;
     else result.reclaimed = shared.reclaim(spansOf(claims), memberOf(deps, request));
   };
   const served = request.topics.flatMap(({ topicId, partitions }) =>
