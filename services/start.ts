@@ -11,6 +11,7 @@ import { descriptorPool, openFilesLimit } from "../base/real/descriptor-pool.ts"
 import { realEnv } from "../base/real/env.ts";
 import { limitGarbage } from "../base/real/garbage-collection.ts";
 import { watchMainThread } from "../base/real/thread-watch.ts";
+import { extraAuthorities } from "../base/real/tls/watch.ts";
 import { RefusalLog } from "../base/refusal-log.ts";
 import { CleanerThread } from "./cleaning/cleaner-thread.ts";
 import type { HostPort } from "./config/listeners.ts";
@@ -90,6 +91,7 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   for (const note of options.notes ?? []) env.log.info({}, note);
   for (const warning of [...(options.warnings ?? []), ...config.warnings]) env.log.warn({}, warning);
   const tls = new NodeTls(config.values, env);
+  if (hasHttpsProvider(config)) tls.addOutgoing(extraAuthorities());
   const peerTls = peerTlsOf(config, env, tls);
   const signalled = stopReason(options);
   const extras = parent === null ? await extraBrokersOf(config, env) : null;
@@ -149,6 +151,11 @@ async function run(options: NodeOptions, parent: ParentLink | null): Promise<voi
   await listeners.http?.close();
   env.log.info({}, "stopped");
   exit(extras);
+}
+
+function hasHttpsProvider({ sasl }: NodeConfig): boolean {
+  const all = [...sasl.values()].flatMap(({ mechanisms }) => mechanisms);
+  return all.some((one) => one.name === "OAUTHBEARER" && one.oauth.jwksUrl.startsWith("https:"));
 }
 
 /** The limit of the container or systemd unit, or else the memory of the machine. */

@@ -18,6 +18,8 @@ export interface TlsMaterial {
     readonly trusted: readonly CertificateInfo[];
     /** Null without an identity. The first call verifies signatures. */
     appraisal(): Appraisal | null;
+    /** `chain` and `trusted` with their keys and origins. The first call hashes the keys. */
+    stored(): Readonly<Record<"chain" | "trusted", readonly StoredCertificate[]>>;
   };
 }
 
@@ -39,6 +41,13 @@ export interface ChainLink extends CertificateInfo {
    * none.
    */
   readonly lacks: Readonly<Record<"server" | "client", string | null>>;
+}
+
+export interface StoredCertificate extends CertificateInfo, Pick<ChainLink, "keyId"> {
+  /** The setting, with the path if it names a file. */
+  readonly origin: string;
+  /** Whether a replacement takes effect without a restart. */
+  readonly isReloaded: boolean;
 }
 
 export interface CertificateInfo {

@@ -1,5 +1,6 @@
 // core: what a broker reports about its certificates, for `ottla security check`. DescribeConfigs carries it
 // as JSON, like a setting that cannot be changed.
+import type { CertificateExpiry } from "../../base/certificate-expiry.ts";
 
 export const tlsStatusName = "ottla.ssl.status";
 
@@ -28,6 +29,8 @@ export interface TlsStatus {
   readonly flaws: readonly (CertificateFlaw & { readonly listener: string })[];
   /** Why the files of a store differ from what is in use. The next start has only the files. */
   readonly refusedFiles: readonly string[];
+  /** The first certificates to expire in each store. Brokers of 0.5 and earlier do not report them. */
+  readonly expiries?: readonly (CertificateExpiry & { readonly listener: string })[];
   /** Null without TLS between nodes. */
   readonly peer: PeerIdentity | null;
 }

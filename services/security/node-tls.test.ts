@@ -34,16 +34,21 @@ function start(...overrides: string[]) {
   const lines: string[] = [];
   const note: Log["warn"] = (fields, message) => void lines.push(`${message} ${JSON.stringify(fields)}`);
   const log: Log = { debug() {}, info: note, warn: note, error: note, child: () => log };
+  let skippedMs = 0;
+  const skipDay = (): Promise<unknown> => {
+    skippedMs += 86_400_000;
+    return world.runFor(30_000);
+  };
   const clock = Object.assign(Object.create(null), {
-    wallMs: () => Date.now() + world.scheduler.nowMs,
-    monotonicMs: () => env.clock.monotonicMs(),
+    wallMs: () => Date.now() + world.scheduler.nowMs + skippedMs,
+    monotonicMs: () => env.clock.monotonicMs() + skippedMs,
     after: env.clock.after.bind(env.clock),
   });
   const network = { ...env.network, loadTls: (spec: TlsSpec) => loadTlsSource(spec, 0) };
   const tls = new NodeTls(new ConfigValues({ overrides }), { metrics: env.metrics, clock, log, network });
   const subjectOf = (listener: string) =>
     tls.ofListener(listener).tls.source.current().details!.chain[0]!.subject;
-  return { tls, world, lines, metrics: env.metrics, subjectOf };
+  return { tls, world, lines, metrics: env.metrics, subjectOf, skipDay };
 }
 
 describe("a listener's settings", () => {
@@ -122,6 +127,51 @@ describe("a node", () => {
     expect(tls.problems()).toMatchObject([
       { kind: "certificate-invalid", detail: expect.stringContaining("expired on") },
     ]);
+  });
+
+  it("warns daily of an authority as its day comes, and for a week after it", async () => {
+    const clients = await createAuthority({ commonName: "clients", days: 15.5 });
+    const trust = file("authorities", ca.certificate + clients.certificate);
+    const lasting = await issueCertificate(ca, { commonName: "own", days: 90 });
+    const keys = file("lasting", lasting.key + lasting.certificate);
+    const { tls, lines, metrics, skipDay } = start(
+      `ssl.keystore.location=${keys}`,
+      `ssl.truststore.location=${trust}`,
+    );
+    for (const listener of ["A", "B"]) tls.ofListener(listener);
+    tls.watch();
+    const days: string[] = [];
+    for (let day = 1; day <= 24; day++) {
+      await skipDay();
+      const logged = lines.splice(0);
+      for (const line of logged) {
+        expect(line).toContain(
+          `"subject":"CN=clients","origin":"ssl.truststore.location (${trust})","expires":"2`,
+        );
+        expect(line).toContain("renew it, or remove it once nothing uses it");
+      }
+      days.push(logged.map((line) => (line.includes("has expired") ? "E" : "w")).join("") || "-");
+      const isAlerting = /expiry_days\{listener="B",store="trust"\} (-|(1[0-3]|\d)\.)/.test(
+        await metrics.expose(),
+      );
+      expect(isAlerting).toBe(logged.length > 0);
+    }
+    tls.close();
+    expect(days.join("")).toBe(`-${"w".repeat(14)}${"E".repeat(7)}--`);
+  });
+
+  it("follows a reloaded trust store", async () => {
+    const { tls, world, lines } = start(store, `ssl.truststore.location=${file("trust", ca.certificate)}`);
+    tls.ofListener("SSL");
+    tls.watch();
+    const firstTrusted = () => tls.status()!.expiries!.find(({ store }) => store === "trust")!.subject;
+    file("trust", ca.certificate + (await createAuthority({ commonName: "short", days: 3 })).certificate);
+    await world.runFor(60_000);
+    expect(lines.at(-1)).toMatch(/^a TLS certificate expires soon.*CN=short/);
+    expect(firstTrusted()).toBe("CN=short");
+    file("trust", ca.certificate);
+    expect(firstTrusted()).toBe("CN=CA");
+    tls.close();
   });
 
   it("notices new files without any connection, and warns once of a near expiry", async () => {

@@ -1,8 +1,8 @@
 // shell: the certificates of one node. Listeners with the same stores share them. New stores are not taken if
 // clients or other nodes would refuse them. Reloads, flaws and near expiries are logged.
+import { ExpiryWatch } from "../../base/expiry-watch.ts";
 import type { Timer } from "../../base/ports/clock.ts";
 import type { Env } from "../../base/ports/env.ts";
-import type { Observation } from "../../base/ports/metrics.ts";
 import type { CertificateInfo, TlsMaterial, TlsSource, TlsSpec } from "../../base/ports/tls.ts";
 import type { PeerIdentity, TlsStatus } from "../../proto/security/tls-status.ts";
 import { type ListenerTls, type ListenerTlsOptions, listenerTls } from "../config/listener-tls.ts";
@@ -23,8 +23,8 @@ export interface UseOptions extends ListenerTlsOptions {
   readonly peer?: { readonly listedPrincipals: readonly string[] };
 }
 
-const dayMs = 86_400_000;
-const warningDays = 14;
+/** For each store, so that a bundle of public authorities does not fill every DescribeConfigs response. */
+const reportedExpiriesMax = 10;
 /** Handshakes look for changed files too. This is for a node whose connections are all long-lived. */
 const checkMs = 10_000;
 
@@ -32,9 +32,7 @@ export class NodeTls {
   readonly #values: ConfigValues;
   readonly #env: TlsEnv;
   readonly #bySpec = new Map<string, TlsSource>();
-  readonly #byListener = new Map<string, TlsSource>();
-  /** When each listener's expiry was last logged. */
-  readonly #warnedAtMs = new Map<string, number>();
+  readonly #expiry: ExpiryWatch;
   /** The inter-broker listener has two: one for its clients, and one for the other nodes. */
   readonly #uses: Use[] = [];
   #peer: (ListenerTls & { readonly listedPrincipals: readonly string[] }) | null = null;
@@ -45,17 +43,13 @@ export class NodeTls {
   constructor(values: ConfigValues, env: TlsEnv) {
     this.#values = values;
     this.#env = env;
+    this.#expiry = new ExpiryWatch(env);
   }
 
   /** Throws ConfigError. */
   ofListener(name: string, options: UseOptions = {}): ListenerTls {
     const found = listenerTls(this.#values, name, { ...options, load: (spec) => this.#load(spec) });
-    if (this.#byListener.size === 0) {
-      const help = "Days until the first certificate of a listener's chain, or of its trust store, expires.";
-      const labels = ["listener", "store"];
-      this.#env.metrics.observed("ottla_tls_certificate_expiry_days", help, labels, () => this.#expiries());
-    }
-    this.#byListener.set(name, found.tls.source);
+    this.#expiry.add(name, found.tls.source);
     const { hosts = [], peer } = options;
     this.#uses.push({ listener: name, source: found.tls.source, hosts, isBetweenNodes: peer !== undefined });
     if (peer !== undefined) this.#peer = { ...found, ...peer };
@@ -64,12 +58,19 @@ export class NodeTls {
     return found;
   }
 
-  /** Null if no listener has TLS. */
+  /** The authorities that the node trusts when it connects to an identity provider. */
+  addOutgoing(source: TlsSource | undefined): void {
+    this.#expiry.add("outgoing", source);
+  }
+
+  /** Null if the node has no certificates. */
   status(): TlsStatus | null {
-    if (this.#uses.length === 0) return null;
+    const expiries = this.#expiry.expiries(reportedExpiriesMax);
+    if (this.#uses.length === 0 && expiries.length === 0) return null;
     const flaws = this.#flaws().map(({ listener, kind, text }) => ({ listener, kind, text }));
     const refusedFiles = [...this.#bySpec.values()].flatMap((source) => source.refusal?.() ?? []);
-    return { flaws, refusedFiles, peer: this.#peer && this.#identityWith(this.#peer.tls.source.current()) };
+    const peer = this.#peer && this.#identityWith(this.#peer.tls.source.current());
+    return { flaws, refusedFiles, expiries, peer };
   }
 
   /** Other flaws may concern only some clients. The detail names the certificate. */
@@ -84,14 +85,18 @@ export class NodeTls {
 
   /** To be called once all listeners are open. */
   watch(): void {
-    if (this.#byListener.size === 0) return;
-    for (const [listener, source] of this.#byListener) this.#warnIfExpiring(listener, source);
-    this.#logFlaws();
-    this.#timer = this.#env.clock.after(checkMs, () => this.watch());
+    this.#expiry.start();
+    if (this.#uses.length > 0) this.#watchFlaws();
   }
 
   close(): void {
+    this.#expiry.close();
     this.#timer?.cancel();
+  }
+
+  #watchFlaws(): void {
+    this.#logFlaws();
+    this.#timer = this.#env.clock.after(checkMs, () => this.#watchFlaws());
   }
 
   #load(spec: TlsSpec): TlsSource {
@@ -152,7 +157,7 @@ export class NodeTls {
     const { subject } = path[0]!;
     const user = userOf(subject);
     const keys = path.map(({ keyId }) => keyId);
-    const expiresMs = firstToExpire(path)!.validToMs;
+    const expiresMs = Math.min(...path.map(({ validToMs }) => validToMs));
     return {
       subject,
       principal: user ? `User:${user}` : null,
@@ -175,38 +180,6 @@ export class NodeTls {
         "ottla.peer.principals will refuse this node",
     );
   }
-
-  #daysLeft({ validToMs }: CertificateInfo): number {
-    return (validToMs - this.#env.clock.wallMs()) / dayMs;
-  }
-
-  *#expiries(): Iterable<Observation> {
-    for (const [listener, source] of this.#byListener) {
-      const { chain = [], trusted = [] } = source.current().details ?? {};
-      for (const [store, certificates] of Object.entries({ key: chain, trust: trusted })) {
-        const first = firstToExpire(certificates);
-        if (first !== undefined) yield { labels: { listener, store }, value: this.#daysLeft(first) };
-      }
-    }
-  }
-
-  #warnIfExpiring(listener: string, source: TlsSource): void {
-    const { clock, log } = this.#env;
-    const first = firstToExpire(source.current().details?.chain ?? []);
-    if (first === undefined || this.#daysLeft(first) > warningDays) {
-      this.#warnedAtMs.delete(listener);
-      return;
-    }
-    if (clock.monotonicMs() - (this.#warnedAtMs.get(listener) ?? -Infinity) < dayMs) return;
-    this.#warnedAtMs.set(listener, clock.monotonicMs());
-    const fields = { listener, ...fieldsOf(first) };
-    if (this.#daysLeft(first) > 0) log.warn(fields, "a TLS certificate expires soon; replace its file");
-    else log.error(fields, "a TLS certificate has expired, and clients refuse it; replace its file");
-  }
-}
-
-function firstToExpire(certificates: readonly CertificateInfo[]): CertificateInfo | undefined {
-  return certificates.toSorted((a, b) => a.validToMs - b.validToMs)[0];
 }
 
 function fieldsOf({ subject, validToMs }: CertificateInfo): { subject: string; expires: string } {

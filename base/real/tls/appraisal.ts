@@ -69,7 +69,12 @@ function linkOf(certificate: X509Certificate, isOwn: boolean): ChainLink {
   };
 }
 
-function keyIdOf({ publicKey }: X509Certificate): string {
+export function keyIdOf(certificate: X509Certificate): string {
   const { hash } = process.getBuiltinModule("node:crypto");
-  return hash("sha256", publicKey.export({ type: "spki", format: "der" })).slice(0, 16);
+  try {
+    return hash("sha256", certificate.publicKey.export({ type: "spki", format: "der" })).slice(0, 16);
+  } catch {
+    // A bundle may hold an authority whose kind of key OpenSSL does not know.
+    return hash("sha256", certificate.raw).slice(0, 16);
+  }
 }

@@ -4,10 +4,10 @@
 // Content rather than modification time, because Kubernetes replaces a secret by swapping a symbolic link.
 import type { KeyObject, X509Certificate } from "node:crypto";
 import { limits } from "../../limits.ts";
-import type { TlsInput, TlsMaterial, TlsSource, TlsSpec } from "../../ports/tls.ts";
+import type { StoredCertificate, TlsInput, TlsMaterial, TlsSource, TlsSpec } from "../../ports/tls.ts";
 import { monotonicMs } from "../../timers.ts";
 import { TlsError } from "../../tls-error.ts";
-import { appraiser } from "./appraisal.ts";
+import { appraiser, keyIdOf } from "./appraisal.ts";
 import { certificateInfo, quoted, validityProblem } from "./certificates.ts";
 import { secureContextOf } from "./context.ts";
 import { readStore, type StoreFile, storeError } from "./stores.ts";
@@ -81,12 +81,16 @@ function checkSuccessor(old: TlsMaterial, next: TlsMaterial): void {
     throw new TlsError("settings", `the new certificate ${quoted(after.subject)} ${problem}`);
 }
 
+function labelOf(input: TlsInput): string {
+  return "path" in input ? `${input.name} (${input.path})` : input.name;
+}
+
 function read(input: TlsInput): StoreFile {
   if ("content" in input) return { label: input.name, bytes: Buffer.from(input.content) };
   // The text would be a key, which must not get into a message.
   if (/-----BEGIN|\n/.test(input.path) || input.path.length > 1024)
     throw storeError({ label: input.name }, "it must be the path of a file, not the file's content");
-  const label = `${input.name} (${input.path})`;
+  const label = labelOf(input);
   try {
     return { label, bytes: process.getBuiltinModule("node:fs").readFileSync(input.path) };
   } catch (error) {
@@ -102,12 +106,20 @@ function read(input: TlsInput): StoreFile {
 
 function materialOf(spec: TlsSpec, files: Files): TlsMaterial {
   const own = identityOf(spec, files);
-  const trusted = (spec.trust ?? []).flatMap((input) => {
+  const authorities = (spec.trust ?? []).flatMap((input) => {
     const file = files.get(input)!;
     const { certificates, anchors = certificates } = readStore(file, spec.trustStorePassword);
     if (anchors.length === 0) throw storeError(file, "it contains no certificate");
-    return anchors;
+    return anchors.map((certificate) => ({ certificate, input }));
   });
+  const trusted = authorities.map(({ certificate }) => certificate);
+  const storedIn = (input: TlsInput, certificate: X509Certificate): StoredCertificate => ({
+    ...certificateInfo(certificate),
+    keyId: keyIdOf(certificate),
+    origin: labelOf(input),
+    isReloaded: "path" in input,
+  });
+  let stored: Record<"chain" | "trusted", StoredCertificate[]> | null = null;
   const material: TlsMaterial = {
     identity: own && hidden(own.key.export({ type: "pkcs8", format: "pem" }).toString(), own.chain.join("")),
     trusted: trusted.length === 0 ? null : trusted.map(String),
@@ -115,6 +127,13 @@ function materialOf(spec: TlsSpec, files: Files): TlsMaterial {
       chain: (own?.chain ?? []).map(certificateInfo),
       trusted: trusted.map(certificateInfo),
       appraisal: own === null ? () => null : appraiser(own.chain, trusted),
+      stored: () => {
+        stored ??= {
+          chain: (own?.chain ?? []).map((one) => storedIn((spec.certificate ?? spec.keyStore)!, one)),
+          trusted: authorities.map(({ input, certificate }) => storedIn(input, certificate)),
+        };
+        return stored;
+      },
     },
   };
   // OpenSSL has objections of its own, such as a key that is too short.

@@ -2,8 +2,12 @@
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import type { ServerTls } from "../../../base/ports/tls.ts";
+import type { ExpiryWatch } from "../../../base/expiry-watch.ts";
+import type { ClientTls, ServerTls } from "../../../base/ports/tls.ts";
+import { realClientEnv } from "../../../base/real/client-env.ts";
 import { serverTlsOf } from "../../../base/real/http-server.ts";
+import { watchCertificates } from "../../../base/real/tls/watch.ts";
+import { clientTlsOf } from "../../../client/shells.ts";
 import { builtPages } from "../../console/built-pages.ts";
 import type { ConsoleOptions } from "../../console/server/options.ts";
 import { type RunningConsole, startConsole } from "../../console/server/start.ts";
@@ -39,6 +43,7 @@ export async function runConsole(flags: ConsoleFlags): Promise<void> {
   const token = configured ?? randomBytes(24).toString("base64url");
   const options = await optionsOf(flags, token);
   const running = await listen(options);
+  using _ = watchCertificatesOf(options);
   // Only the console of an `ottla dev` has a channel, and it closes when that process is gone.
   if (options.dev !== null && process.send !== undefined)
     process.once("exit", () => process.connected || resumeOrphans(flags.data!));
@@ -53,6 +58,22 @@ export async function runConsole(flags: ConsoleFlags): Promise<void> {
   print(`console ${scheme}://${host}:${running.port}/${configured === null ? `#token=${token}` : ""}`);
   await signals.received;
   await running.close();
+}
+
+function watchCertificatesOf({ tls, connection, httpAccess, connect }: ConsoleOptions): ExpiryWatch {
+  const env = realClientEnv();
+  let brokers: ClientTls | null = null;
+  try {
+    brokers = clientTlsOf(env, connection.ssl ?? false);
+  } catch {
+    // Each connection reports an unusable store, and the console keeps running.
+  }
+  return watchCertificates(env, {
+    console: tls,
+    brokers,
+    HTTP: httpAccess.tls,
+    REST: connect?.access.tls ?? null,
+  });
 }
 
 function configuredToken({ consoleTokenFile: file }: ConsoleFlags): string | null {

@@ -6,6 +6,7 @@ import { realClientEnv } from "../../../base/real/client-env.ts";
 import { FileLogins } from "../../../base/real/http-logins.ts";
 import { onStopSignal } from "../../../base/real/stop-signals.ts";
 import { realThreads } from "../../../base/real/threads.ts";
+import { watchCertificates } from "../../../base/real/tls/watch.ts";
 import { asError } from "../../../client/core.ts";
 import { clientTlsOf } from "../../../client/shells.ts";
 import { serveRegistry } from "../../../registry/standalone/serve.ts";
@@ -89,9 +90,10 @@ export async function serve(flags: ServeFlags): Promise<void> {
   const logins = loginsOf(flags, env);
   const warning = checkExposure(flags);
   if (warning !== null) env.log.warn({}, warning);
+  const connection = connectionOf(flags);
   await using registry = await serveRegistry({
     env,
-    connection: connectionOf(flags),
+    connection,
     topic: flags.topic,
     groupId: flags.group,
     ...listen,
@@ -105,6 +107,7 @@ export async function serve(flags: ServeFlags): Promise<void> {
     if (error.syscall !== "listen" && error.syscall !== "getaddrinfo") throw error;
     throw new UsageError(`cannot listen on ${listen.host}:${listen.port} (${error.code}); change --listen`);
   });
+  using _ = watchCertificates(env, { registry: tls, brokers: clientTlsOf(env, connection.ssl ?? false) });
   const stopped = Promise.withResolvers<null>();
   const ignoreSignals = onStopSignal(() => stopped.resolve(null));
   print(`the schema registry is ready at ${registry.url}`);

@@ -20,4 +20,6 @@ it.each([
   const seen = await readCertificate({ host: "127.0.0.1", port: (server.address() as AddressInfo).port });
   expect(seen).toMatchObject({ isForHost, names: expect.stringContaining(host) });
   expect(Math.round((seen.expiresMs - Date.now()) / 86_400_000)).toBe(daysLeft);
+  expect(Math.round((seen.leafExpiresMs - Date.now()) / 86_400_000)).toBe(days);
+  expect(seen.subject).toBe(issuerDays < days ? "CN=issuer" : "CN=node");
 });

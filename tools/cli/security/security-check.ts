@@ -1,6 +1,7 @@
 // `ottla security check` reads every broker's settings and certificates, and the ACLs.
 import { isIP } from "node:net";
 import type { DetailedPeerCertificate } from "node:tls";
+import { certificateNames } from "../../../base/formats/certificate-names.ts";
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { asError } from "../../../client/errors.ts";
 import type { Admin } from "../../../client/index.ts";
@@ -27,11 +28,11 @@ const handshakeMs = 5_000;
 
 type Certificate = Omit<SeenCertificate, "brokerId" | "listener">;
 
-function firstExpiry(leaf: DetailedPeerCertificate): number {
+function firstToExpire(leaf: DetailedPeerCertificate): DetailedPeerCertificate {
   // A root certificate is its own issuer.
   const chain = new Set([leaf]);
   for (const { issuerCertificate } of chain) if (issuerCertificate?.valid_to) chain.add(issuerCertificate);
-  return Math.min(...[...chain].map((certificate) => Date.parse(certificate.valid_to)));
+  return [...chain].sort((one, other) => Date.parse(one.valid_to) - Date.parse(other.valid_to))[0]!;
 }
 
 /** Sends nothing but the handshake, so it may accept the bad certificates that it is looking for. */
@@ -49,11 +50,14 @@ export async function readCertificate({ host, port }: Endpoint): Promise<Certifi
       socket.once("secureConnect", resolve).on("error", reject);
     });
     const leaf = socket.getPeerCertificate(true);
+    const first = firstToExpire(leaf);
     return {
       host,
       isForHost: checkServerIdentity(host, leaf) === undefined,
       names: leaf.subjectaltname ?? `CN=${leaf.subject?.CN}`,
-      expiresMs: firstExpiry(leaf),
+      subject: certificateNames(first.raw).subject,
+      expiresMs: Date.parse(first.valid_to),
+      leafExpiresMs: Date.parse(leaf.valid_to),
     };
   } finally {
     socket.destroy();

@@ -1,5 +1,6 @@
 // test: what `ottla security check` reports about settings, certificates and ACLs.
 import { expect, it } from "vitest";
+import type { CertificateExpiry } from "../../../base/certificate-expiry.ts";
 import { allow, parseResource } from "../../../proto/security/acl-text.ts";
 import { type PeerIdentity, type TlsStatus, tlsStatusName } from "../../../proto/security/tls-status.ts";
 import { parseAclFile } from "./acl-file.ts";
@@ -94,8 +95,62 @@ it.each<[Partial<TlsStatus>, RegExp[]]>([
   expect(found({}, { brokers })).toEqual(problems.map((text) => expect.stringMatching(text)));
 });
 
+it("reports each expiry once, and trusts the broker's account of the chain that it presents", () => {
+  const soonMs = nowMs + 86_400_000;
+  const leaf = {
+    store: "key",
+    subject: "CN=node",
+    origin: "keys",
+    expiresMs: peer.expiresMs,
+    remedy: "renew it",
+  } as const;
+  const authority = {
+    ...leaf,
+    store: "trust",
+    subject: "CN=CA",
+    origin: "ca.jks",
+    expiresMs: soonMs,
+  } as const;
+  const seen = { brokerId: 1, listener: "CLIENTS", host: "a", isForHost: true, names: "DNS:a" };
+  const foundWith = (stored: CertificateExpiry[], leafExpiresMs: number, flaws: TlsStatus["flaws"] = []) => {
+    const expiries = ["CLIENTS", "HTTP"].flatMap((listener) => stored.map((one) => ({ listener, ...one })));
+    const status = JSON.stringify({
+      flaws,
+      refusedFiles: [],
+      expiries,
+      peer: { ...peer, expiresMs: soonMs },
+    });
+    const brokers = [{ id: 1, settings: new Map(Object.entries({ ...secured, [tlsStatusName]: status })) }];
+    return found(
+      {},
+      { brokers, certificates: [{ ...seen, subject: "CN=CA", expiresMs: soonMs, leafExpiresMs }] },
+    );
+  };
+  expect(foundWith([leaf, authority], leaf.expiresMs)).toEqual([
+    'problem: broker 1: the certificate "CN=CA" in ca.jks expires on 2030-01-02; renew it',
+  ]);
+  // The authority has a successor.
+  expect(foundWith([leaf], leaf.expiresMs)).toEqual([]);
+  // A proxy presents another certificate.
+  expect(foundWith([leaf], leaf.expiresMs + 1_000)).toEqual([
+    expect.stringContaining('renew the certificate "CN=CA"'),
+  ]);
+  const flaws = [{ listener: "HTTP", kind: "validity", text: "expired" }] as const;
+  expect(foundWith([{ ...leaf, expiresMs: 1 }], 1, flaws)).toEqual([
+    expect.stringContaining("expired on 1970"),
+  ]);
+});
+
 it("reports certificates that expire soon or lack the advertised name", () => {
-  const good = { brokerId: 2, listener: "CLIENTS", host: "b", isForHost: true, names: "DNS:a" };
+  const good = {
+    brokerId: 2,
+    listener: "CLIENTS",
+    host: "b",
+    isForHost: true,
+    names: "DNS:a",
+    subject: "CN=a",
+    leafExpiresMs: 0,
+  };
   const inDays = (days: number): number => nowMs + days * 86_400_000;
   const certificates = [
     { ...good, expiresMs: inDays(30) },

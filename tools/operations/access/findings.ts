@@ -22,8 +22,10 @@ export interface SeenCertificate {
   readonly isForHost: boolean;
   /** The names and addresses for which it is valid. */
   readonly names: string;
-  /** Of the certificate in the chain that expires first. */
+  /** Both of the certificate in the chain that expires first. */
+  readonly subject: string;
   readonly expiresMs: number;
+  readonly leafExpiresMs: number;
 }
 
 interface Broker {
@@ -128,26 +130,30 @@ function expiryOf(expiresMs: number, { nowMs }: SecurityReport, expiryDays: numb
   return `${expiresMs < nowMs ? "expired" : "expires"} on ${new Date(expiresMs).toISOString().slice(0, 10)}`;
 }
 
-/** What the broker says about its own certificates, unless `certificateFindings` has it too. */
+/** What the broker says about its own certificates. Each fault is reported once. */
 function statusFindings(report: SecurityReport, broker: Broker, expiryDays: number): SecurityFinding[] {
   const status = tlsStatusOf(broker.settings);
   if (status === null) return [];
   const seen = report.certificates.filter(({ brokerId }) => brokerId === broker.id);
-  const flaws = status.flaws.filter(
-    ({ listener, kind }) =>
-      !seen.some(
-        (one) =>
-          one.listener === listener &&
-          ((kind === "name" && !one.isForHost) || (kind === "validity" && one.expiresMs < report.nowMs)),
-      ),
-  );
-  // A certificate that has already expired is reported in `flaws`.
-  const peerMs = status.peer?.expiresMs ?? 0;
+  const expired = (status.expiries ?? seen).filter(({ expiresMs }) => expiresMs < report.nowMs);
+  const flaws = status.flaws.filter(({ listener, kind }) => {
+    if (kind === "validity") return !expired.some((one) => one.listener === listener);
+    return kind !== "name" || !seen.some((one) => one.listener === listener && !one.isForHost);
+  });
+  const expiries = (status.expiries ?? []).flatMap(({ subject, origin, expiresMs, remedy }) => {
+    const expiry = expiryOf(expiresMs, report, expiryDays);
+    return expiry === null
+      ? []
+      : [`the certificate ${JSON.stringify(subject)} in ${origin} ${expiry}; ${remedy}`];
+  });
+  // An older broker has only this date. A certificate that has already expired is reported in `flaws`.
+  const peerMs = status.expiries === undefined ? (status.peer?.expiresMs ?? 0) : 0;
   const isNews = peerMs > report.nowMs && !seen.some(({ expiresMs }) => expiresMs === peerMs);
   const expiry = isNews ? expiryOf(peerMs, report, expiryDays) : null;
   return [
     ...flaws.map(({ listener, text }) => `listener ${listener}: ${text}`),
     ...status.refusedFiles.map((text) => `new TLS stores were not taken; fix them before a restart: ${text}`),
+    ...new Set(expiries),
     ...(expiry === null ? [] : [`the certificate for other nodes or one of its issuers ${expiry}`]),
   ].map(problem);
 }
@@ -199,14 +205,23 @@ function brokerFindings(report: SecurityReport, expiryDays: number): SecurityFin
   });
 }
 
+/** False for Apache Kafka, for older brokers, and for a proxy with a certificate of its own. */
+function isReportedByBroker({ brokers }: SecurityReport, seen: SeenCertificate): boolean {
+  const broker = brokers.find(({ id }) => id === seen.brokerId);
+  const expiries = (broker && tlsStatusOf(broker.settings)?.expiries) ?? [];
+  return expiries.some(({ store, expiresMs }) => store === "key" && expiresMs === seen.leafExpiresMs);
+}
+
 function certificateFindings(report: SecurityReport, expiryDays: number): SecurityFinding[] {
-  return report.certificates.flatMap(({ brokerId, listener, host, isForHost, names, expiresMs }) => {
-    const subject = `broker ${brokerId}: the certificate of listener ${listener}`;
-    const expiry = expiryOf(expiresMs, report, expiryDays);
+  return report.certificates.flatMap((seen) => {
+    const { brokerId, listener, host, isForHost, names, subject, expiresMs } = seen;
+    const expiry = isReportedByBroker(report, seen) ? null : expiryOf(expiresMs, report, expiryDays);
+    const link = `the certificate ${JSON.stringify(subject)} in the chain of listener ${listener}`;
+    const own = `the certificate of listener ${listener}`;
     return [
-      ...(expiry === null ? [] : [problem(`${subject} or one of its issuers ${expiry}`)]),
-      ...(isForHost ? [] : [problem(`${subject} is for ${names}, but the broker advertises ${host}`)]),
-    ];
+      ...(expiry === null ? [] : [`renew ${link}, which ${expiry}`]),
+      ...(isForHost ? [] : [`${own} is for ${names}, but the broker advertises ${host}`]),
+    ].map((text) => problem(`broker ${brokerId}: ${text}`));
   });
 }
 

@@ -96,6 +96,14 @@ describe("security init", () => {
     expect((await init({}, "finish")).next.at(-1)).toContain("start with --replace-ca trust");
   });
 
+  it("says when a renewal cannot outlast the CA", async () => {
+    expect((await init()).next.join()).not.toContain("--replace-ca");
+    const ending = await createAuthority({ commonName: "ending", days: 20 });
+    writeFileSync(join(folder, "ca.key"), ending.key + ending.certificate);
+    writeFileSync(join(folder, "ca.pem"), ending.certificate);
+    expect((await init()).next.at(-1)).toMatch(/ca\.key expires on \d{4}-.*--replace-ca trust/);
+  });
+
   it("does not renew with a CA that is missing, damaged, untrusted or expired", async () => {
     await init();
     const certificate = read("node/node.pem");

@@ -64,6 +64,12 @@ export async function initSecurity(
     );
   } else if (caStep !== undefined) next.push(afterCaStep[caStep]);
   const expires = secrets.expires.toISOString();
+  if (secrets.endsWithAuthority && caStep === undefined) {
+    next.push(
+      `The CA in ${folder.at("ca.key")} expires on ${expires.slice(0, 10)}, and no renewal lasts longer. ` +
+        "Replace it before then, starting with --replace-ca trust.",
+    );
+  }
   return { folder: folder.path, for: target.for, isRenewal, hosts, expires, next };
 }
 

@@ -26,6 +26,8 @@ export interface Secrets {
   readonly node: KeyPair;
   /** When the certificate or its CA expires. */
   readonly expires: Date;
+  /** The CA expires first, so a renewal cannot extend `expires`. */
+  readonly endsWithAuthority: boolean;
   readonly password: string;
 }
 
@@ -76,7 +78,8 @@ export class SecretsFolder {
     this.write("client.json", clientJson(login));
     this.write("kcat.conf", kcatProperties(login));
     const expires = new Date(Math.min(expiryMs(node), expiryMs(authority)));
-    return { trusted: this.#read("ca.pem"), node, expires, password };
+    const endsWithAuthority = expiryMs(authority) < expiryMs(node);
+    return { trusted: this.#read("ca.pem"), node, expires, endsWithAuthority, password };
   }
 
   /** ca.key also holds the certificate, so that the pair is written and replaced in one step. */
