@@ -19,10 +19,9 @@ WORKDIR /build
 COPY package.json package-lock.json ./
 RUN [ "$PACKAGE" = context ] || npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
-# Drivers for the database and S3 connectors.
-ARG CONNECTORS="pg@8 mysql2@3 @aws-sdk/client-s3@3 hyparquet-writer@0.17"
-RUN [ "$PACKAGE" = context ] || { npm run build && npm pkg delete devDependencies \
- && npm install --no-save --ignore-scripts --no-audit --no-fund $CONNECTORS; }
+# Drivers for the database and S3 connectors. Their versions and hashes come from package-lock.json.
+ARG CONNECTORS="pg mysql2 @aws-sdk/client-s3 hyparquet-writer"
+RUN [ "$PACKAGE" = context ] || { npm run build && node scripts/install-for-image.ts $CONNECTORS; }
 # Type declarations, the dependencies' source maps and binaries for other platforms make up a third of the size.
 RUN find dist node_modules -type f \( -path 'node_modules/*.map' -o -name '*.d.ts' -o -name '*.d.mts' \
       -o -name '*.d.cts' -o -name '*.md' \) -delete \

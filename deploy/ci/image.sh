@@ -73,8 +73,8 @@ from_package() {
   local context=$cache/package-$(pwd | cksum | cut -d ' ' -f 1)
   rm -rf "$context" && mkdir -p "$context" || die "$context cannot be created"
   { timeout 120 npm run --silent build && cp -r bin data dist deploy package.json package-lock.json "$context/" &&
-    (cd "$context" && npm pkg delete devDependencies &&
-      timeout 180 npm install --silent --no-save --ignore-scripts \
+    (cd "$context" &&
+      timeout 180 "$OLDPWD/node_modules/node/bin/node" "$OLDPWD/scripts/install-for-image.ts" \
         $(sed -n 's/^ARG CONNECTORS="\(.*\)"$/\1/p' deploy/Dockerfile)); } >"$log" 2>&1 ||
     die "the package could not be built: $(tail -n 1 "$log")"
   timeout 120 docker build -f deploy/Dockerfile --build-arg PACKAGE=context --build-arg "BASE_IMAGE=$base" -t "$tag" \
