@@ -196,6 +196,7 @@ describe("a cluster under load", options, () => {
       "ottla_slow_broker_delay_ms",
       "ottla_groups_lag_unknown_partitions",
       "ottla_tls_certificate_expiry_days",
+      "ottla_tls_certificate_info",
       "ottla_mirror_problems",
       "ottla_mirror_lag_records",
       "ottla_mirror_lag_seconds",

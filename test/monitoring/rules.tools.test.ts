@@ -28,12 +28,13 @@ const of = (name: string, labels: Labels = {}): string => {
   return `${name}{${all.map(([label, value]) => `${label}="${value}"`)}}`;
 };
 const queue = (name: string): string => of(`ottla_share_${name}`, { group: "g", topic: "jobs" });
+const certificate = (name: string, labels: Labels = {}): string =>
+  of(`ottla_tls_certificate_${name}`, { listener: "SSL", store: "trust", ...labels });
 const deadLetters = of("kafka_server_brokertopicmetrics_messagesin_total", { topic: "jobs-dlq" });
 const healthy: History = { [of("up")]: () => 1, [of(`${controller}activecontrollercount`)]: () => 1 };
 
 /** `expected` has all alerts that fire at any time, which must be those of `cluster`. */
 function expectAlerts(history: History, expected: string[], { used = rules, cluster = "a" } = {}): void {
-  using folder = temporaryFolder("ottla-rules-");
   const test = {
     interval: "1m",
     input_series: Object.entries({ ...healthy, ...history }).map(([series, valueAt]) => ({
@@ -51,6 +52,11 @@ function expectAlerts(history: History, expected: string[], { used = rules, clus
       },
     ],
   };
+  expectPasses(test, used);
+}
+
+function expectPasses(test: object, used: readonly Rule[]): void {
+  using folder = temporaryFolder("ottla-rules-");
   writeFileSync(join(folder.path, "rules"), JSON.stringify({ groups: [{ name: "ottla", rules: used }] }));
   writeFileSync(join(folder.path, "test"), JSON.stringify({ rule_files: ["rules"], tests: [test] }));
   const { status, stdout, stderr } = run("promtool", ["test", "rules", join(folder.path, "test")]);
@@ -139,6 +145,8 @@ describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () =>
       { [of("process_resident_memory_bytes")]: () => 95, [of("ottla_memory_limit_bytes")]: () => 100 },
       ["MemoryHigh"],
     ],
+    ["an authority with a month left", { [certificate("expiry_days")]: () => 30 }, []],
+    ["an authority on an older node", { [certificate("expiry_days")]: () => 13 }, ["CertificateExpiring"]],
     ["a blocked queue", { [queue("blocked_partitions")]: () => 1 }, ["QueueStuck"]],
     [
       "a queue that has lost its workers",
@@ -191,6 +199,28 @@ describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () =>
       [],
     ],
   ])("%s", (_, history, expected) => expectAlerts(history, expected));
+
+  it("name an expiring certificate once, however many nodes have it", () => {
+    const named = { subject: "CN=CA", origin: "ssl.truststore.location (/ca.pem)", expires: "2030-01-02" };
+    const input_series = ["0", "1"].flatMap((instance) => [
+      { series: certificate("expiry_days", { instance }), values: "5x20" },
+      { series: certificate("info", { instance, ...named }), values: "1x20" },
+    ]);
+    const alert = {
+      exp_labels: { ottla_cluster: "a", listener: "SSL", store: "trust", severity: "warning", ...named },
+      exp_annotations: {
+        summary: "The certificate CN=CA of listener SSL has 5 days left.",
+        description:
+          "Renew it in ssl.truststore.location (/ca.pem), where it is valid until 2030-01-02. " +
+          "If it is an authority that nothing uses, remove it.",
+        runbook_url: "docs/operate/alerts.md#ottlacertificateexpiring",
+      },
+    };
+    const alert_rule_test = [
+      { eval_time: "20m", alertname: "OttlaCertificateExpiring", exp_alerts: [alert] },
+    ];
+    expectPasses({ interval: "1m", input_series, alert_rule_test }, rules);
+  });
 
   it("one cluster's controller and restart hide nothing in another", () => {
     const other = { ottla_cluster: "b" };

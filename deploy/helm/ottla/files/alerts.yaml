@@ -174,12 +174,21 @@ groups:
 
       - alert: OttlaCertificateExpiring
         expr: |-
-          min by (ottla_cluster, listener) (ottla_tls_certificate_expiry_days{ottla_cluster!="", store="key"}) < 14
+          min by (ottla_cluster, listener, store, subject, origin, expires) (
+            ottla_tls_certificate_expiry_days{ottla_cluster!=""}
+              * ignoring (subject, origin, expires) group_right () ottla_tls_certificate_info{ottla_cluster!=""}
+            or ignoring (subject, origin, expires) ottla_tls_certificate_expiry_days{ottla_cluster!=""}
+          ) < 14
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: 'A certificate of listener {{ $labels.listener }} expires in {{ $value | printf "%.0f" }} days.'
-          description: "Renew it, and replace its file."
+          summary: >-
+            {{ with $labels.subject }}The certificate {{ . }}{{ else }}A certificate{{ end }}
+            of listener {{ $labels.listener }} has {{ $value | printf "%.0f" }} days left.
+          description: >-
+            Renew it in {{ or $labels.origin (print "the " $labels.store " store") }}
+            {{- with $labels.expires }}, where it is valid until {{ . }}{{ end }}.
+            If it is an authority that nothing uses, remove it.
           runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlacertificateexpiring'
 
       - alert: OttlaTransactionStuck
