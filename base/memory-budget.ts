@@ -4,6 +4,10 @@
 //
 // A share is a target, not a wall. Its users check `free` before they begin something, and may always finish
 // it, so that a batch larger than the share still gets through.
+//
+// The shares that clients can hold for long are divided by principal: what one holds counts against the others
+// only up to a quarter of the share. One that is throttled, slow or stuck thus waits alone. A single principal
+// can still use all of a share, and any number of them at most 1 + 3/4 + 1/2 + 1/4 times as much.
 
 const MiB = 1024 * 1024;
 
@@ -36,6 +40,10 @@ export const memoryUses = Object.keys(shares) as readonly MemoryUse[];
 
 const borrowers: readonly MemoryUse[] = ["slowSenders", "slowReaders"];
 
+export type ClientShares = Readonly<
+  Record<"requests" | "responses" | "slowSenders" | "slowReaders", MemoryShare>
+>;
+
 /** One thread gains nothing from more, and the page cache puts the rest of the machine to better use. */
 export const defaultBudgetBytesMax = 512 * MiB;
 const defaultBudgetBytesMin = 16 * MiB;
@@ -49,6 +57,7 @@ export class MemoryBudget {
   readonly bytes: number;
   readonly of: Readonly<Record<MemoryUse, MemoryShare>>;
   readonly #shares: readonly MemoryShare[];
+  readonly #principals = new Map<string, { shares: ClientShares; connections: number }>();
 
   constructor(bytes: number = defaultBudgetBytesMax) {
     this.bytes = bytes;
@@ -68,27 +77,68 @@ export class MemoryBudget {
     for (const share of this.#shares) bytes -= share.used;
     return bytes;
   }
+
+  /** Returns the shares as the connections of `principal` see them. Each call needs its `leave`. */
+  join(principal: string): ClientShares {
+    const { requests, responses, slowSenders, slowReaders } = this.of;
+    const known = this.#principals.get(principal) ?? {
+      connections: 0,
+      shares: {
+        requests: requests.forPrincipal(),
+        responses: responses.forPrincipal(),
+        slowSenders: slowSenders.forPrincipal(),
+        slowReaders: slowReaders.forPrincipal(),
+      },
+    };
+    this.#principals.set(principal, known);
+    known.connections++;
+    return known.shares;
+  }
+
+  leave(principal: string): void {
+    if (--this.#principals.get(principal)!.connections === 0) this.#principals.delete(principal);
+  }
+}
+
+/** What a share and the principals' views of it have in common. */
+interface ShareTotals {
+  used: number;
+  /** Like `used`, but with no more than a quarter of the share for each principal. */
+  counted: number;
+  /** The waiters of each view, in the order of their arrival. The views take turns. */
+  readonly queues: Map<MemoryShare, Set<() => void>>;
 }
 
 export class MemoryShare {
   readonly bytes: number;
-  #used = 0;
-  /** In the order of their arrival. */
-  readonly #waiters = new Set<() => void>();
   readonly #lendable: () => number;
+  #totals: ShareTotals = { used: 0, counted: 0, queues: new Map() };
+  #isView = false;
+  /** What was taken through this view. */
+  #own = 0;
+  /** The part of that which does not count against other principals. */
+  #excess = 0;
 
   constructor(bytes: number, lendable = (): number => Number.NEGATIVE_INFINITY) {
     this.bytes = bytes;
     this.#lendable = lendable;
   }
 
+  /** Returns a view of this share, which differs from it in how much is free. */
+  forPrincipal(): MemoryShare {
+    const view = new MemoryShare(this.bytes, this.#lendable);
+    view.#totals = this.#totals;
+    view.#isView = true;
+    return view;
+  }
+
   get used(): number {
-    return this.#used;
+    return this.#totals.used;
   }
 
   /** Negative while the share is overdrawn. */
   get free(): number {
-    return this.bytes - this.#used;
+    return this.bytes - (this.#isView ? this.#totals.counted + this.#excess : this.#totals.used);
   }
 
   /** What is free, or can be borrowed. Users must `wait` unless it is positive. */
@@ -96,22 +146,38 @@ export class MemoryShare {
     return Math.max(this.free, this.#lendable());
   }
 
-  /** True if more than half is in use. */
+  /** True if less than half is free. */
   get isShort(): boolean {
-    return 2 * this.#used > this.bytes;
+    return 2 * this.free < this.bytes;
   }
 
   get waiting(): number {
-    return this.#waiters.size;
+    let count = 0;
+    for (const { size } of this.#totals.queues.values()) count += size;
+    return count;
   }
 
   /** Takes memory, or returns it if `bytes` is negative. */
   add(bytes: number): void {
-    this.#used += bytes;
-    if (bytes >= 0 || this.#waiters.size === 0) return;
-    for (const admit of this.#waiters) {
-      if (this.available <= 0) return;
-      this.#waiters.delete(admit);
+    const totals = this.#totals;
+    this.#own += bytes;
+    const excess = this.#isView ? Math.max(0, this.#own - Math.floor(this.bytes / 4)) : 0;
+    totals.used += bytes;
+    totals.counted += bytes - (excess - this.#excess);
+    this.#excess = excess;
+    if (bytes < 0 && totals.queues.size > 0) this.#admitWaiters();
+  }
+
+  #admitWaiters(): void {
+    const { queues } = this.#totals;
+    for (const [view, queue] of queues) {
+      if (this.#totals.counted >= this.bytes && this.#lendable() <= 0) return;
+      if (view.available <= 0) continue;
+      const admit = queue.values().next().value!;
+      queue.delete(admit);
+      // The view goes to the end, where this loop reaches it again.
+      queues.delete(view);
+      if (queue.size > 0) queues.set(view, queue);
       admit();
     }
   }
@@ -121,8 +187,12 @@ export class MemoryShare {
    * waiters are admitted too. The returned function gives up the place in the queue.
    */
   wait(admit: () => void): () => void {
-    this.#waiters.add(admit);
-    return () => void this.#waiters.delete(admit);
+    const { queues } = this.#totals;
+    const queue = queues.get(this) ?? new Set();
+    queues.set(this, queue.add(admit));
+    return () => {
+      if (queue.delete(admit) && queue.size === 0) queues.delete(this);
+    };
   }
 }
 

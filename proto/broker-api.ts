@@ -66,6 +66,8 @@ export interface QuotaMeter {
 export interface BrokerQuotas {
   /** Null if no quota applies. `connection` is only a key for caching. */
   meter(connection: object, principal: string, clientId: string): QuotaMeter | null;
+  /** A response from the controller has a throttle time. */
+  delayedByController(principal: string, clientId: string, delayMs: number): void;
   /** Decides on a new connection, before TLS and login. False: close it. */
   admit(listenerName: string, host: string): boolean | Promise<boolean>;
 }

@@ -18,6 +18,8 @@ export interface AppliedQuota {
   readonly limit: number;
   /** Clients with the same account share the limit. */
   readonly account: string;
+  /** The client id that the account is for; empty if it has none. */
+  readonly clientId: string;
 }
 
 /** A client id can have 32 KiB. Under a default quota, ids that agree this far share an account. */
@@ -47,7 +49,7 @@ export function findQuota(quotas: Quotas, key: QuotaKey, client: QuotaClient): A
       ...("user" in level ? { user } : {}),
       ...("clientId" in level ? { clientId: countedId } : {}),
     };
-    return { limit, account: quotaEntityKey(counted) };
+    return { limit, account: quotaEntityKey(counted), clientId: counted.clientId ?? "" };
   }
   return null;
 }

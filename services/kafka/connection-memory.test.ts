@@ -5,6 +5,7 @@ import { createVirtualWorld } from "../../base/virtual/world.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import { defaultMessage } from "../../proto/kafka/codec.ts";
 import { encodeRequest } from "../../proto/kafka/frames.ts";
+import { anonymousPrincipal } from "../../proto/security/acl.ts";
 import { FakeBroker, FrameClient } from "../../test/broker/fake-broker.ts";
 import { runUntil } from "../../test/support/until.ts";
 import { KafkaListeners } from "./listeners.ts";
@@ -48,7 +49,7 @@ async function fixture(budgetBytes = 8_000_000) {
     await world.runFor(10);
     return client;
   };
-  return { world, broker, listeners, send, ...broker.memory.of };
+  return { world, broker, listeners, send, ...broker.memory.of, ...broker.memory.join(anonymousPrincipal) };
 }
 
 it("large requests wait their turn while small ones pass, and all complete", async () => {

@@ -6,9 +6,15 @@
 //
 // A slow client holds its memory far longer than a fast one. Once a connection has taken more than a second
 // over a transfer, its next ones use shares in which slow clients can only delay each other. A slow request
-// moves there at once if it fits. A response does not, because another large one would take its place.
+// moves there at once if it fits, and so do the requests that a quota holds back. A response does not, because
+// another large one would take its place.
 import { limits } from "../../base/limits.ts";
-import { type MemoryBudget, MemoryHold, type MemoryShare } from "../../base/memory-budget.ts";
+import {
+  type ClientShares,
+  type MemoryBudget,
+  MemoryHold,
+  type MemoryShare,
+} from "../../base/memory-budget.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { FrameSplitter } from "../../proto/kafka/frame-splitter.ts";
 
@@ -32,6 +38,8 @@ export class ConnectionMemory {
   readonly responses: MemoryHold;
   readonly #requests: MemoryHold;
   readonly #budget: MemoryBudget;
+  #principal: string;
+  #shares: ClientShares;
   readonly #frame: IncompleteFrame;
   readonly #onAdmitted: () => void;
   #wholeBytes = 0;
@@ -45,17 +53,34 @@ export class ConnectionMemory {
   readonly #receiving = new Progress();
 
   /** `onAdmitted` is called when the socket may be read again. */
-  constructor(budget: MemoryBudget, frame: IncompleteFrame, onAdmitted: () => void) {
-    this.responses = new MemoryHold(budget.of.responses);
-    this.#requests = new MemoryHold(budget.of.requests);
+  constructor(budget: MemoryBudget, principal: string, frame: IncompleteFrame, onAdmitted: () => void) {
+    this.#principal = principal;
+    this.#shares = budget.join(principal);
+    this.responses = new MemoryHold(this.#shares.responses);
+    this.#requests = new MemoryHold(this.#shares.requests);
     this.#budget = budget;
     this.#frame = frame;
     this.#onAdmitted = onAdmitted;
   }
 
+  /** Called after each step of a login, which may have changed the principal. */
+  belongTo(principal: string): void {
+    if (principal === this.#principal) return;
+    this.#stopWaiting();
+    this.#budget.leave(this.#principal);
+    this.#principal = principal;
+    this.#shares = this.#budget.join(principal);
+    this.#requests.moveTo(this.#shareFor("requests"));
+    this.responses.moveTo(this.#shareFor("responses"));
+  }
+
   /** The frame that was incomplete, if any, has arrived. */
   frameEnded(): void {
     this.#admittedSweeps = -1;
+    this.#stopWaiting();
+  }
+
+  #stopWaiting(): void {
     this.#leaveQueue?.();
     this.#leaveQueue = null;
   }
@@ -72,13 +97,18 @@ export class ConnectionMemory {
   };
 
   #shareFor(use: "requests" | "responses"): MemoryShare {
-    return this.#budget.of[this.#slowSweepsLeft > 0 ? slowUses[use] : use];
+    return this.#shares[this.#slowSweepsLeft > 0 ? slowUses[use] : use];
   }
 
   /** `wholeBytes`: the complete requests that the connection holds. */
-  update(wholeBytes: number): void {
+  update(wholeBytes: number, isThrottled: boolean): void {
     this.#wholeBytes = wholeBytes;
     this.#count();
+    if (!isThrottled) return;
+    // A turn that came now would reserve memory for a socket that is not read.
+    this.#stopWaiting();
+    const { slowSenders } = this.#shares;
+    if (slowSenders.available >= this.#requests.bytes) this.#requests.moveTo(slowSenders);
   }
 
   /** Reserves memory or queues for it, so it must be called only if nothing else pauses the socket. */
@@ -119,7 +149,7 @@ export class ConnectionMemory {
   #reserved(): number {
     const { announcedBytes } = this.#frame;
     const { share } = this.#requests;
-    if (share === this.#budget.of.slowSenders) return announcedBytes;
+    if (share === this.#shares.slowSenders) return announcedBytes;
     return this.#admittedSweeps < slowSweeps ? Math.min(announcedBytes, Math.ceil(share.bytes / 2)) : 0;
   }
 
@@ -130,7 +160,7 @@ export class ConnectionMemory {
   sweep({ sentBytes, isPaused }: { sentBytes: number; isPaused: boolean }): string | null {
     const isReceiving = this.#admittedSweeps >= 0;
     if (isReceiving) this.#admittedSweeps++;
-    const { slowSenders } = this.#budget.of;
+    const { slowSenders } = this.#shares;
     if (this.#admittedSweeps >= slowSweeps && slowSenders.available >= this.#frame.announcedBytes)
       this.#requests.moveTo(slowSenders);
     this.#count();
@@ -154,6 +184,7 @@ export class ConnectionMemory {
     this.frameEnded();
     this.responses.close();
     this.#requests.close();
+    this.#budget.leave(this.#principal);
   }
 }
 

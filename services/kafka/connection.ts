@@ -150,12 +150,12 @@ export class KafkaConnection {
     this.#context = options.context;
     const { requestBytesMax: frameBytesMax, frameBuffers: pool } = options.context;
     this.#splitter = new FrameSplitter({ frameBytesMax, lend: true, pool });
-    this.#memory = new ConnectionMemory(options.context.memory, this.#splitter, () =>
+    this.#memory = new ConnectionMemory(options.context.memory, this.#session.principal, this.#splitter, () =>
       this.#applyBackPressure(),
     );
     this.#encoder = new ResponseEncoder(options.context, (...line) => this.#log(...line));
     this.#lastActiveMs = options.context.clock.monotonicMs();
-    this.#turns = new ConnectionTurns(options.context.turns, () => this.resume());
+    this.#turns = new ConnectionTurns(options.context.turns, this.#session, () => this.resume());
     this.#throttle = new Throttle(options.context.clock, () => {
       this.#lastActiveMs = options.context.clock.monotonicMs();
       this.resume();
@@ -329,6 +329,7 @@ export class KafkaConnection {
     const started: StartedRequest = exclusiveRequest(bytes);
     this.#started.push(started);
     const { response, closes } = await login;
+    if (!this.#isClosed) this.#memory.belongTo(this.#session.principal);
     started.isLast = closes;
     this.#respond(started, response);
   }
@@ -399,11 +400,13 @@ export class KafkaConnection {
   }
 
   #finishCall({ started, request, quota, startedMs }: HandlerCall, response: unknown): void {
-    const { clock, metrics } = this.#context;
+    const { clock, metrics, broker } = this.#context;
     const labels = { request: request.api.name };
     metrics.requests.add(1, labels);
     metrics.requestMs.observe(clock.monotonicMs() - startedMs, labels);
-    if (!this.#isClosed) this.#throttle.applyTo(quota, response);
+    const delayMs = this.#isClosed ? 0 : this.#throttle.applyTo(quota, response);
+    if (delayMs > 0)
+      broker.quotas?.delayedByController(this.#session.principal, request.head.clientId ?? "", delayMs);
     if (this.#isClosed) started.lent?.giveAllBack();
     else if (this.#isOverAfter(started))
       void this.#turns.later(() => this.#respond(started, this.#encoder.encode(request, response)));
@@ -482,7 +485,7 @@ export class KafkaConnection {
     if (this.#isClosed) return;
     let heldBytes = this.#bytes;
     for (const { holdsMemory, bytes } of this.#started) if (!holdsMemory) heldBytes -= bytes;
-    this.#memory.update(heldBytes);
+    this.#memory.update(heldBytes, this.#throttle.isActive);
     const isFull =
       this.#isDraining ||
       this.#isBlocked ||

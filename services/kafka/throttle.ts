@@ -30,13 +30,15 @@ export class Throttle {
     this.#extend(meter.throttleTimeMs);
   }
 
-  /** Writes the throttle time into `response`, which may already have one from the controller. */
-  applyTo(meter: QuotaMeter | null, response: unknown): void {
+  /** Writes the throttle time into `response`, and returns the one that the controller had put there. */
+  applyTo(meter: QuotaMeter | null, response: unknown): number {
     const fields = (response ?? {}) as { throttleTimeMs?: number };
-    const delayMs = Math.max(fields.throttleTimeMs ?? 0, meter?.throttleTimeMs ?? 0);
-    if (delayMs === 0) return;
+    const controllerMs = fields.throttleTimeMs ?? 0;
+    const delayMs = Math.max(controllerMs, meter?.throttleTimeMs ?? 0);
+    if (delayMs === 0) return 0;
     if ("throttleTimeMs" in fields) fields.throttleTimeMs = delayMs;
     this.#extend(delayMs);
+    return controllerMs;
   }
 
   cancel(): void {

@@ -10,7 +10,8 @@ function fixture() {
   const clock = { monotonicMs: () => nowMs, endOfTurn: (run: () => void) => void jobs.push(run) } as Clock;
   const turns = new Turns(clock);
   return {
-    connection: (name: string) => new ConnectionTurns(turns, () => void (done += name)),
+    connection: (name: string, principal = "User:red") =>
+      new ConnectionTurns(turns, { principal }, () => void (done += name)),
     work(name: string, ms = turnMs): void {
       done += name;
       nowMs += ms;
@@ -53,6 +54,13 @@ it("alternates between connections, and leaves a turn free after each long one",
   expect(connection("N").isOver).toBe(true);
   expect(run()).toEqual(["a", "", "x", "", "b", "", "yX", "", "cA", ""]);
   expect(await results).toEqual(["a", "b"]);
+});
+
+it("alternates between principals, however many connections each has", () => {
+  const { connection, work, run } = fixture();
+  for (const name of "abcd") void connection("").mapLater([name], work);
+  for (const name of "xy") void connection("", "User:blue").mapLater([name], work);
+  expect(run().join("")).toBe("axbycd");
 });
 
 it("makes progress although other work fills every turn", () => {

@@ -2,10 +2,11 @@
 // turn of the event loop. Whatever is left then waits for a later turn, so that heartbeats, replication and
 // other clients can run.
 //
-// Invariants: the work of one connection keeps its order; waiting connections are served round-robin; a turn
-// that was used up is followed by one without requests.
+// Invariants: the work of one connection keeps its order; waiting principals are served round-robin, and so
+// are the connections of each; a turn that was used up is followed by one without requests.
 import type { Clock } from "../../base/ports/clock.ts";
 import type { RequestTurns } from "../../proto/broker-api.ts";
+import type { Session } from "./session.ts";
 
 /** Far below every timeout between nodes, and far above what ordinary requests take. */
 export const turnMs = 100;
@@ -13,8 +14,8 @@ export const turnMs = 100;
 /** One for all listeners of a broker. */
 export class Turns {
   readonly #clock: Clock;
-  /** In the order in which they continue. */
-  readonly #waiting = new Set<ConnectionTurns>();
+  /** By principal, in the order in which they continue. */
+  readonly #waiting = new Map<string, Set<ConnectionTurns>>();
   #isTurnOpen = false;
   #endsAtMs = 0;
   #isServing = false;
@@ -34,8 +35,8 @@ export class Turns {
   }
 
   /** Calls `proceed` of the connection in a later turn. */
-  wait(connection: ConnectionTurns): void {
-    this.#waiting.add(connection);
+  wait(connection: ConnectionTurns, principal: string): void {
+    this.#waiting.set(principal, (this.#waiting.get(principal) ?? new Set()).add(connection));
     if (!this.#isTurnOpen) this.#open();
   }
 
@@ -56,8 +57,14 @@ export class Turns {
     }
     this.#hasRested = false;
     this.#isServing = true;
-    for (const connection of [...this.#waiting]) {
-      this.#waiting.delete(connection);
+    const due = new Set([...this.#waiting.values()].flatMap((queue) => [...queue]));
+    for (const [principal, queue] of this.#waiting) {
+      const connection = queue.values().next().value!;
+      if (!due.delete(connection)) continue;
+      queue.delete(connection);
+      // The principal goes to the end, where this loop reaches it again.
+      this.#waiting.delete(principal);
+      if (queue.size > 0) this.#waiting.set(principal, queue);
       connection.proceed();
       if (this.isOver) break;
     }
@@ -70,12 +77,14 @@ type Job = () => boolean;
 
 export class ConnectionTurns implements RequestTurns {
   readonly #turns: Turns;
+  readonly #session: Pick<Session, "principal">;
   readonly #onIdle: () => void;
   readonly #jobs = new Set<Job>();
   #isWaiting = false;
 
   /** `onIdle` is called when the connection has waited and may start requests again. */
-  constructor(turns: Turns, onIdle: () => void) {
+  constructor(turns: Turns, session: Pick<Session, "principal">, onIdle: () => void) {
+    this.#session = session;
     this.#turns = turns;
     this.#onIdle = onIdle;
   }
@@ -90,7 +99,7 @@ export class ConnectionTurns implements RequestTurns {
 
   wait(): void {
     this.#isWaiting = true;
-    this.#turns.wait(this);
+    this.#turns.wait(this, this.#session.principal);
   }
 
   mapLater<Item, Result>(items: readonly Item[], run: (item: Item) => Result): Promise<Result[]> {

@@ -12,6 +12,7 @@ import {
   type Quotas,
 } from "../../../proto/security/quota-accounts.ts";
 import { type RateWindows, SampledRate } from "./sampled-rate.ts";
+import type { QuotaDelay } from "./throttled-clients.ts";
 
 const meteredKeys = ["producer_byte_rate", "consumer_byte_rate", "request_percentage"] as const;
 type MeteredKey = (typeof meteredKeys)[number];
@@ -23,7 +24,7 @@ interface ClientQuotasOptions {
   readonly windows: RateWindows;
   readonly quotas: () => Quotas;
   readonly nowMs: () => number;
-  readonly onThrottle: (key: MeteredKey) => void;
+  readonly onThrottle: (delay: QuotaDelay) => void;
 }
 
 type Accounts = Readonly<Record<MeteredKey, QuotaAccounts<SampledRate>>>;
@@ -58,7 +59,9 @@ export class ClientQuotas {
       lookup = { quotas, principal, clientId, applied: appliedQuotas(quotas, { principal, clientId }) };
       this.#lookups.set(connection, lookup);
     }
-    return lookup.applied === null ? null : new RequestMeter(this.#options, this.#accounts, lookup.applied);
+    return lookup.applied === null
+      ? null
+      : new RequestMeter(this.#options, this.#accounts, lookup.applied, principal);
   }
 }
 
@@ -72,8 +75,10 @@ class RequestMeter implements QuotaMeter {
   readonly #options: ClientQuotasOptions;
   readonly #accounts: Accounts;
   readonly #applied: AppliedQuotas;
+  readonly #principal: string;
 
-  constructor(options: ClientQuotasOptions, accounts: Accounts, applied: AppliedQuotas) {
+  constructor(options: ClientQuotasOptions, accounts: Accounts, applied: AppliedQuotas, principal: string) {
+    this.#principal = principal;
     this.#options = options;
     this.#accounts = accounts;
     this.#applied = applied;
@@ -123,6 +128,7 @@ class RequestMeter implements QuotaMeter {
   #throttle(key: MeteredKey, delayMs: number): void {
     if (delayMs === 0) return;
     this.throttleTimeMs = Math.max(this.throttleTimeMs, delayMs);
-    this.#options.onThrottle(key);
+    const { clientId } = this.#applied[key]!;
+    this.#options.onThrottle({ quota: key, principal: this.#principal, clientId, delayMs });
   }
 }

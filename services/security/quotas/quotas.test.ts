@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, it, vi } from "vitest";
 import { limits } from "../../../base/limits.ts";
 import { MemoryMetrics } from "../../../base/memory/metrics.ts";
+import { realMetrics } from "../../../base/real/metrics.ts";
 import { createVirtualWorld } from "../../../base/virtual/world.ts";
 import { MutationQuotas } from "../../../cluster/controller/mutation-quotas.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
@@ -14,6 +15,7 @@ import {
 } from "../../../proto/security/quota.ts";
 import { findQuota, QuotaAccounts, type Quotas } from "../../../proto/security/quota-accounts.ts";
 import { TurnClock } from "../../../test/support/coordinator/group-fixture.ts";
+import { labelsOf, seriesOf } from "../../../tools/operations/status/node-metrics.ts";
 import { resolveConfig } from "../../config/node-config.ts";
 import { brokerQuotas } from "./broker-quotas.ts";
 import { ClientQuotas } from "./client-quotas.ts";
@@ -177,6 +179,40 @@ describe("new connections", () => {
     // One more may fit once the five have waited.
     expect(await closed("10.0.0.2")).toBeOneOf([4, 5]);
   });
+});
+
+it("a metric names throttled clients until a minute after their delay, however many ids one invents", async () => {
+  const clock = new TurnClock();
+  const metrics = realMetrics({ withProcess: false });
+  const quotas = quotasOf("producer_byte_rate", [
+    { user: "bob", limit: 100 },
+    { clientId: null, limit: 100 },
+  ]);
+  const enforced = brokerQuotas(
+    resolveConfig({ overrides: ["node.id=1"] }),
+    { clock, metrics },
+    () => quotas,
+  );
+  const named = async (): Promise<Record<string, string | number>[]> => {
+    const name = "ottla_quota_delay_seconds";
+    const series = seriesOf(await metrics.expose(), [name]).get(name) ?? [];
+    return [...series].map(([labels, seconds]) => ({ ...labelsOf(labels), seconds }));
+  };
+  const oddId = 'a"},\\n\n';
+  enforced.meter({}, "User:ada", "calm")!.produced(10);
+  enforced.meter({}, "User:ada", oddId)!.produced(1_200);
+  expect(await named()).toEqual([
+    { principal: "User:ada", client_id: oddId, quota: "producer_byte_rate", seconds: 2 },
+  ]);
+  for (let id = 0; id < 2_000; id++) enforced.meter({}, "User:eve", `${id}`)!.produced(1_200);
+  enforced.meter({}, "User:bob", "app")!.produced(4_000);
+  expect((await named()).length).toBeLessThan(1_000);
+  clock.advance(89_000);
+  expect(await named()).toEqual([
+    { principal: "User:bob", client_id: "", quota: "producer_byte_rate", seconds: 30 },
+  ]);
+  clock.advance(12_000);
+  expect([await named(), clock.timers]).toEqual([[], []]);
 });
 
 it("the accounts of clients and addresses are forgotten without further requests", () => {

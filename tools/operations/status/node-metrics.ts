@@ -128,3 +128,10 @@ export function seriesOf(text: string, names: readonly string[]): Map<string, Ma
   // The keys are slices, which would keep the whole text alive.
   return structuredClone(found);
 }
+
+/** The labels in a key of `seriesOf`, such as `{topic="orders"}`. */
+export function labelsOf(series: string): Record<string, string> {
+  const unescaped = (text: string): string => text.replace(/\\(.)/gs, (_, one) => (one === "n" ? "\n" : one));
+  const pairs = series.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/gs);
+  return Object.fromEntries(pairs.map(([, name, value]) => [name, unescaped(value!)]));
+}
