@@ -1,9 +1,10 @@
 // test: the API of the Access page, on a secured cluster and on an open one.
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Acl, Admin } from "../../client/index.ts";
+import { type Acl, Admin, Producer } from "../../client/index.ts";
 import { aclLines, allow, clusterPattern, patternOf } from "../../proto/security/acl-text.ts";
 import { Cluster } from "../../testing/index.ts";
 import type { AccessChange } from "../../tools/console/server/access/routes.ts";
+import { runCluster } from "../process/running-cluster.ts";
 import { type TestConsole, testConsole } from "./api-client.ts";
 
 let cluster: Cluster;
@@ -120,8 +121,8 @@ it("asks before it locks out its own login", async () => {
   const last = await plan(onCluster("ops"), own);
   expect(last.lockOut).toContain("User:ops, will lose");
   expect([await last.apply(), await last.apply(true)]).toEqual([409, 200]);
-  for (const denied of [own.api.access.users, own.api.access.acls, own.api.access.quotas])
-    expect((await denied.$get()).status).toBe(403);
+  const { users, acls, quotas, throttled } = own.api.access;
+  for (const denied of [users, acls, quotas, throttled]) expect((await denied.$get()).status).toBe(403);
 });
 
 it("sets and removes quotas of exactly one entity", async () => {
@@ -135,6 +136,30 @@ it("sets and removes quotas of exactly one entity", async () => {
   expect(await post({ entity: { user: "shop" }, set: [], remove: ["producer_byte_rate"] })).toBe(200);
   expect((await (await served.api.access.quotas.$get()).json()).data).toEqual([
     { entity: { user: "shop", clientId: null }, limits: { producer_byte_rate: 1_000_000 } },
+  ]);
+});
+
+it("names the clients that a broker or the controller throttles", { timeout: 120_000 }, async () => {
+  await using running = await runCluster({ brokers: 1 });
+  const { bootstrap } = running.cluster;
+  await running.admin.createTopics([{ name: "logs", partitions: 1 }]);
+  await running.admin.alterQuotas([
+    { entity: { clientId: "shipper" }, set: { producer_byte_rate: 1_000 } },
+    { entity: { clientId: "setup" }, set: { controller_mutation_rate: 1 } },
+  ]);
+  await using setup = new Admin({ bootstrap, clientId: "setup" });
+  await setup.createTopics(["one", "two"].map((name) => ({ name, partitions: 14 })));
+  for (const clientId of ["shipper", "other"]) {
+    await using producer = new Producer({ bootstrap, clientId });
+    await producer.send({ topic: "logs", value: "x".repeat(20_000) });
+  }
+  await using own = await testConsole({ connection: { bootstrap }, http: [running.cluster.broker(1).http] });
+  const { clients, silent } = (await (await own.api.access.throttled.$get()).json()).data;
+  const delayed = { principal: "User:ANONYMOUS", delayMs: expect.toSatisfy((ms) => ms > 0) };
+  expect(silent).toEqual([]);
+  expect(clients).toEqual([
+    { ...delayed, clientId: "shipper", quota: "producer_byte_rate" },
+    { ...delayed, clientId: "setup", quota: "controller_mutation_rate" },
   ]);
 });
 

@@ -1,4 +1,7 @@
 // test: the Access and Transactions pages in Chromium: their actions, and their empty and failing states.
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { expect, it } from "vitest";
 import { allow, patternOf } from "../../proto/security/acl-text.ts";
 import { Cluster } from "../../testing/index.ts";
@@ -37,8 +40,15 @@ it("manages users, ACLs and quotas", options, async () => {
   await using cluster = await Cluster.start({ brokers: 1, secure: true });
   const admin = cluster.admin();
   const pages = await builtPages();
+  const metrics = [
+    "# TYPE ottla_quota_delay_seconds gauge",
+    'ottla_quota_delay_seconds{principal="User:shop",client_id="",quota="producer_byte_rate"} 12.5',
+  ];
+  await using node = createServer((_, response) => response.end(metrics.join("\n"))).listen(0, "127.0.0.1");
+  await once(node, "listening");
   await using served = await testConsole({
     connection: await cluster.addUser("ops", { roles: ["admin"] }),
+    http: [`127.0.0.1:${(node.address() as AddressInfo).port}`],
     pages,
   });
   await using tab = await openConsole(`${served.url}/#token=${testToken}`);
@@ -69,6 +79,7 @@ it("manages users, ACLs and quotas", options, async () => {
   await dialog.getByLabel("Produce").fill("2000000");
   await see("quota set user:shop producer_byte_rate=2000000", "access-quota-dialog");
   await confirm("Save");
+  await page.getByRole("row", { name: "User:shop All Produce 12.5 s" }).waitFor();
   await see("Produce: 2 MB/s", "access-quotas");
   await press("Remove");
   await tab.checkLayout("access-quota-remove");

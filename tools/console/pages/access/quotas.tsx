@@ -1,10 +1,11 @@
-// The Quotas tab: the limits of users, client ids and IP addresses.
+// The Quotas tab: the limits of users, client ids and IP addresses, and who is being throttled.
 import { type ReactNode, useState } from "react";
 import { changeQuotas, entityWords, type Quota, type QuotaKey } from "../../commands/access.ts";
+import type { ThrottledClient } from "../../server/access/throttled.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
 import { ActionDialog, useDialog } from "../ui/action.tsx";
-import { byteRate } from "../ui/amounts.ts";
+import { byteRate, duration } from "../ui/amounts.ts";
 import { Button, Field, Input, Select } from "../ui/controls.tsx";
 import { Card, Empty, Facts } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
@@ -73,8 +74,42 @@ export function Quotas(): ReactNode {
           </Card>
         )}
       </Loaded>
+      {(quotas.data?.data.length ?? 0) > 0 && <ThrottledClients />}
       {dialog}
     </>
+  );
+}
+
+const labelOf = ({ quota }: ThrottledClient): string =>
+  limits.find(({ key }) => key === quota)?.label ?? quota;
+
+const throttledColumns: Column<ThrottledClient>[] = [
+  { title: "User", cell: (one) => <Text>{one.principal}</Text>, sortBy: (one) => one.principal },
+  { title: "Client id", cell: (one) => (one.clientId === "" ? "All" : <Text>{one.clientId}</Text>) },
+  { title: "Quota", cell: labelOf, sortBy: labelOf },
+  { title: "Latest delay", cell: (one) => duration(one.delayMs), sortBy: (one) => one.delayMs },
+];
+
+function ThrottledClients(): ReactNode {
+  const throttled = usePolled(["throttled"], () => api.access.throttled.$get(), { everyMs: 5_000 });
+  return (
+    <Loaded from={throttled}>
+      {({ clients, silent }) => (
+        <Card
+          title="Throttled"
+          note={`Within the last minute${silent.length > 0 ? `. No metrics from ${silent.join(", ")}` : ""}`}
+          isFlush
+        >
+          <Table<ThrottledClient>
+            label="Throttled clients"
+            columns={throttledColumns}
+            rows={clients}
+            keyOf={({ principal, clientId, quota }) => JSON.stringify([principal, clientId, quota])}
+            empty={<Empty icon="benchmark" title="Nobody is throttled" />}
+          />
+        </Card>
+      )}
+    </Loaded>
   );
 }
 

@@ -39,6 +39,7 @@ import {
 import { ProblemError } from "../problem.ts";
 import { Source } from "../source.ts";
 import { type Plan, Planner } from "./plans.ts";
+import { readThrottled } from "./throttled.ts";
 
 export interface AclRow {
   readonly acl: Acl;
@@ -167,14 +168,20 @@ export function accessRoutes(context: ConsoleContext) {
         return c.json({});
       },
     )
-    .route("/", quotaRoutes(planner));
+    .route("/", quotaRoutes(context, planner));
 }
 
-function quotaRoutes({ admin }: Planner) {
+function quotaRoutes(context: ConsoleContext, { admin }: Planner) {
   const quotas = new Source(() => admin.describeQuotas());
+  const throttled = new Source(async () => {
+    // The metrics know no ACLs, so the names are only for a login that may see the quotas.
+    await quotas.read();
+    return await readThrottled(context);
+  }, 2_500);
   const key = oneOf(quotaKeys);
   return new Hono()
     .get("/access/quotas", async (c) => c.json(await quotas.read()))
+    .get("/access/throttled", async (c) => c.json(await throttled.read()))
     .post(
       "/access/quotas",
       body({ entity, set: list(object({ key, limit }), 5), remove: list(key, 5) }),

@@ -25,9 +25,7 @@ export interface Loads {
 export const sampleMs = 1_500;
 /** A rate over a longer time would be an average of a gap in the samples. */
 export const rateSpanMaxMs = 10_000;
-const timeoutMs = 3_000;
 const guessMs = 300_000;
-const bodyBytesMax = 16 * 1024 * 1024;
 /** Metrics do not name their node, but a timeline does. This request for one returns no events. */
 const identityPath = "/timeline?from=999999999999999";
 
@@ -69,9 +67,9 @@ export class BrokerLoads {
     let before: MetricsReading | null = null;
     return new Source(async () => {
       try {
-        const { node: id } = JSON.parse(await this.#text(address, identityPath));
+        const { node: id } = JSON.parse(await this.#listeners.text(address, identityPath));
         if (!Number.isSafeInteger(id)) throw new Error("it is no Ottla node");
-        const now = readMetrics(await this.#text(address, "/metrics"), performance.now());
+        const now = readMetrics(await this.#listeners.text(address, "/metrics"), performance.now());
         const activity = activityOf(before && now.atMs - before.atMs <= rateSpanMaxMs ? before : null, now);
         before = now;
         return { ...activity, id };
@@ -81,16 +79,5 @@ export class BrokerLoads {
         throw new ProblemError("unavailable", `${address} does not answer with metrics.`);
       }
     }, sampleMs);
-  }
-
-  async #text(address: string, path: string): Promise<string> {
-    const response = await this.#listeners.get(address, path, AbortSignal.timeout(timeoutMs));
-    let text = "";
-    for await (const part of response.body!.pipeThrough(new TextDecoderStream())) {
-      text += part;
-      if (text.length > bodyBytesMax) throw new Error("the response is too large");
-    }
-    if (!response.ok) throw new Error(`status ${response.status}`);
-    return text;
   }
 }

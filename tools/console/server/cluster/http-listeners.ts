@@ -5,6 +5,9 @@ import { httpBeside } from "../../../operations/status/node-metrics.ts";
 import type { ConsoleContext } from "../context.ts";
 import { ClusterState } from "./cluster-state.ts";
 
+const timeoutMs = 3_000;
+const bodyBytesMax = 16 * 1024 * 1024;
+
 export class HttpListeners {
   readonly #context: ConsoleContext;
 
@@ -25,5 +28,17 @@ export class HttpListeners {
   get(address: string, path: string, signal: AbortSignal): Promise<Response> {
     const { options, closing } = this.#context;
     return getFromNode(options.httpAccess, address, path, AbortSignal.any([signal, closing]));
+  }
+
+  /** Like `get`, for a body that is read whole and soon. Rejects unless the status is a success. */
+  async text(address: string, path: string): Promise<string> {
+    const response = await this.get(address, path, AbortSignal.timeout(timeoutMs));
+    let text = "";
+    for await (const part of response.body!.pipeThrough(new TextDecoderStream())) {
+      text += part;
+      if (text.length > bodyBytesMax) throw new Error("the response is too large");
+    }
+    if (!response.ok) throw new Error(`status ${response.status}`);
+    return text;
   }
 }
