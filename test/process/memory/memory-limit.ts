@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "n
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const ottla = fileURLToPath(new URL("../../../bin/ottla.mjs", import.meta.url));
+const ownOttla = fileURLToPath(new URL("../../../bin/ottla.mjs", import.meta.url));
 
 function ownCgroup(): string {
   const text = readFileSync("/proc/self/cgroup", "utf8");
@@ -31,7 +31,7 @@ export class MemoryLimits implements Disposable {
   }
 
   /** Writes a stand-in for bin/ottla.mjs into `folder`. It starts Node again, which then sees its limit. */
-  launcher(folder: string): string {
+  launcher(folder: string, ottla = ownOttla): string {
     const path = join(folder, `launcher-${this.#cgroups.length}.mjs`);
     const lines = [
       'import { writeFileSync } from "node:fs";',
