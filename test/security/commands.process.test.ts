@@ -318,7 +318,8 @@ describe("ottla security check", () => {
     expect([code, ...JSON.parse(out).problems]).toEqual([
       1,
       expect.stringContaining("peer port"),
-      expect.stringContaining("expires on"),
+      expect.stringMatching(/"CN=ottla-node" in ssl.keystore.* expires on/),
+      expect.stringMatching(/"CN=Ottla test CA" in ssl.truststore.* expires on/),
       expect.stringContaining("can never match"),
     ]);
     await fixture.out("acl remove bob read topic=ord* --deny");

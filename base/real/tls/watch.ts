@@ -15,7 +15,7 @@ export function watchCertificates(
   return watch;
 }
 
-/** Like Node, it reads the file once. Undefined if there is none, or if it is unusable, which Node reports. */
+/** Like Node, it reads the file once. Undefined without a usable file, which Node reports itself. */
 export function extraAuthorities(): TlsSource | undefined {
   const path = process.env.NODE_EXTRA_CA_CERTS;
   if (!path) return undefined;
