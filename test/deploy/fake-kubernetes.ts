@@ -13,7 +13,10 @@ const kinds: Readonly<Record<string, readonly [name: string, kind: string, names
     ["pods", "Pod", true],
     ["nodes", "Node", false],
   ],
-  "apps/v1": [["statefulsets", "StatefulSet", true]],
+  "apps/v1": [
+    ["statefulsets", "StatefulSet", true],
+    ["deployments", "Deployment", true],
+  ],
   "batch/v1": [["jobs", "Job", true]],
   "policy/v1": [["poddisruptionbudgets", "PodDisruptionBudget", true]],
   "rbac.authorization.k8s.io/v1": [

@@ -72,6 +72,11 @@ const several: Readonly<Record<string, Values>> = {
   "five nodes, three voters": { replicas: 5 },
   "a broker per core": { ...everything, brokersPerNode: "auto" },
   "on IPv6": { listenAddress: "::" },
+  "least privilege": {
+    ...everything,
+    connect: { enabled: true },
+    security: { enabled: true, leastPrivilege: true, issuerRef: { name: "private-ca" } },
+  },
   secured: { ...everything, security: { enabled: true, issuerRef: { name: "private-ca" } } },
 };
 

@@ -39,6 +39,10 @@ security:
   issuerRef: {}
   # A secret with `password`, for the user admin, and `metrics-token`, for /metrics. Defaults to FULLNAME-admin.
   adminSecret: ""
+  # Gives Connect, the console and the mirror users of their own instead of the admin, and Connect's REST API TLS. With
+  # auto, a new release has it, and an existing one stays as it is. If you only render the chart (helm template, Argo
+  # CD), set it to true, and create its secrets. See docs/operate/helm.md.
+  leastPrivilege: auto
   # To secure a running cluster without an outage, set this to `listener`, then to `peers`, and then to "" again. See
   # docs/operate/security/enable.md.
   step: ""
@@ -223,13 +227,13 @@ console:
   enabled: false
   # A secret with `token`, which visitors must enter: at least 16 characters. Defaults to FULLNAME-console.
   tokenSecret: ""
-  # Refuses every change. Visitors can still read records.
+  # Refuses every change. Visitors can still read records. If false, the chart's user for it has the role admin.
   readOnly: true
   # Host names under which it is opened, such as that of an Ingress. localhost and IP addresses always work.
   allowedHosts: []
   # The URL of a Connect worker to show. Defaults to the chart's own workers.
   connectUrl: ""
-  # With security.enabled: the user whose rights visitors have, and a secret with its `password`. Defaults to the admin.
+  # An existing user whose rights visitors have, and a secret with its `password`. Otherwise, see security.leastPrivilege.
   user: ""
   passwordSecret: ""
   resources:
@@ -252,8 +256,13 @@ connect:
   tokenSecret: ""
   # For HTTPS, a secret with tls.crt, tls.key and ca.crt. The certificate must name
   # FULLNAME-connect.NAMESPACE.svc.CLUSTER_DOMAIN and, for requests between workers, *.NAMESPACE.pod.CLUSTER_DOMAIN.
+  # With security.leastPrivilege, it defaults to FULLNAME-connect-tls, which the chart or cert-manager fills.
   tlsSecret: ""
-  # With security.enabled: the workers' user, and a secret with its `password`. Defaults to the admin.
+  # For the user of security.leastPrivilege: the topics that sinks may read, and those that sources and dead-letter queues
+  # may create and write. A name that ends in * is a prefix.
+  reads: ["*"]
+  writes: ["*"]
+  # An existing user to log in as instead, and a secret with its `password`.
   user: ""
   passwordSecret: ""
   # An existing service account, such as one that may access S3.
@@ -283,7 +292,7 @@ mirror:
   # Such as --topics=orders or --throttle=20M.
   extraArgs: []
   extraEnv: []
-  # With security.enabled: its user in this cluster, and a secret with its `password`. Defaults to the admin.
+  # An existing user of this cluster, and a secret with its `password`. Otherwise, see security.leastPrivilege.
   user: ""
   passwordSecret: ""
   resources:

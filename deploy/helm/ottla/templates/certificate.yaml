@@ -31,4 +31,24 @@ spec:
   ipAddresses:
     {{- toYaml . | nindent 4 }}
   {{- end }}
+{{- if and (.Values.connect).enabled (not .Values.connect.tlsSecret) (include "ottla.providesLogins" .) }}
+{{- $connect := include "ottla.connect" . | fromJson }}
+---
+# For Connect's REST API. With another subject, and only for servers, it cannot be used to join the cluster.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $connect.name }}
+  labels:
+    {{- include "ottla.labels" . | nindent 4 }}
+spec:
+  secretName: {{ $connect.tlsSecret }}
+  issuerRef:
+    {{- toYaml .Values.security.issuerRef | nindent 4 }}
+  commonName: {{ $connect.name }}
+  usages: [digital signature, server auth]
+  privateKey: { algorithm: ECDSA, size: 256, encoding: PKCS8, rotationPolicy: Always }
+  dnsNames:
+    {{- toYaml $connect.dnsNames | nindent 4 }}
+{{- end }}
 {{- end }}

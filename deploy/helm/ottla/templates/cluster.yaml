@@ -13,6 +13,9 @@ metadata:
     {{- include "ottla.labels" . | nindent 4 }}
   annotations:
     helm.sh/resource-policy: keep
+    {{- if include "ottla.leastPrivilege" . }}
+    ottla/least-privilege: "true"
+    {{- end }}
 immutable: true
 data:
   clusterId: {{ default (default $made $fixed.clusterId) .Values.clusterId | quote }}

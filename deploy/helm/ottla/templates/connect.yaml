@@ -2,6 +2,7 @@
 {{- if (.Values.connect).enabled }}
 {{- $connect := include "ottla.connect" . | fromJson }}
 {{- $selector := include "ottla.connectSelector" . }}
+{{- $login := include "ottla.login" (list . "connect") | fromJson }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -79,7 +80,7 @@ spec:
             - { name: KAFKA_BOOTSTRAP, value: {{ include "ottla.bootstrap" . | quote }} }
             {{- if include "ottla.logsIn" . }}
             - { name: OTTLA_TLS_CA, value: /var/run/ottla/tls/ca.crt }
-            - { name: OTTLA_USER, value: {{ default "admin" $connect.user | include "ottla.literal" }} }
+            - { name: OTTLA_USER, value: {{ $login.user | include "ottla.literal" }} }
             - { name: OTTLA_PASSWORD_FILE, value: /var/run/ottla/login/password }
             {{- end }}
             {{- with $connect.tokenSecret }}
@@ -131,8 +132,7 @@ spec:
         {{- $secret := "{ secretName: %q, defaultMode: 288, items: [{ key: %s, path: %[2]s }] }" }}
         - name: tls
           secret: {{ printf $secret (include "ottla.tlsSecret" .) "ca.crt" }}
-        - name: login
-          secret: {{ printf $secret (default (include "ottla.adminSecret" .) $connect.passwordSecret) "password" }}
+        {{- include "ottla.loginVolume" $login | nindent 8 }}
         {{- end }}
         {{- with $connect.tlsSecret }}
         - name: rest

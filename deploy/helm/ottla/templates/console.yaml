@@ -1,6 +1,7 @@
 {{- /* `helm upgrade --reuse-values` from an older chart has no console values. */}}
 {{- if (.Values.console).enabled }}
 {{- $console := .Values.console }}
+{{- $login := include "ottla.login" (list . "console") | fromJson }}
 {{- $name := printf "%s-console" (include "ottla.fullname" .) }}
 {{- $connect := dict }}
 {{- if and (.Values.connect).enabled (not $console.connectUrl) }}{{ $connect = include "ottla.connect" . | fromJson }}{{ end }}
@@ -55,7 +56,7 @@ spec:
             {{- end }}
             {{- if include "ottla.logsIn" . }}
             - --tls-ca=/var/run/ottla/tls/ca.crt
-            - {{ printf "--user=%s" (default "admin" $console.user) | quote }}
+            - {{ printf "--user=%s" $login.user | quote }}
             - --password-file=/var/run/ottla/login/password
             {{- end }}
             {{- if include "ottla.securesHttp" . }}
@@ -104,8 +105,7 @@ spec:
         {{- if .Values.security.enabled }}
         - name: tls
           secret: {{ printf $secret (include "ottla.tlsSecret" .) "ca.crt" }}
-        - name: login
-          secret: {{ printf $secret (default (include "ottla.adminSecret" .) $console.passwordSecret) "password" }}
+        {{- include "ottla.loginVolume" $login | nindent 8 }}
         - name: metrics
           secret: {{ printf $secret (include "ottla.adminSecret" .) "metrics-token" }}
         {{- end }}

@@ -1,6 +1,7 @@
 {{- /* `helm upgrade --reuse-values` from an older chart has no mirror values. */}}
 {{- if (.Values.mirror).enabled }}
 {{- $mirror := .Values.mirror }}
+{{- $login := include "ottla.login" (list . "mirror") | fromJson }}
 {{- if ne (empty $mirror.user) (empty $mirror.passwordSecret) }}
 {{- fail "mirror.user and mirror.passwordSecret belong together; set both" }}
 {{- end }}
@@ -53,7 +54,7 @@ spec:
             - { name: KAFKA_BOOTSTRAP, value: {{ include "ottla.bootstrap" . | quote }} }
             {{- if include "ottla.logsIn" . }}
             - { name: OTTLA_TLS_CA, value: /var/run/ottla/tls/ca.crt }
-            - { name: OTTLA_USER, value: {{ default "admin" $mirror.user | include "ottla.literal" }} }
+            - { name: OTTLA_USER, value: {{ $login.user | include "ottla.literal" }} }
             - { name: OTTLA_PASSWORD_FILE, value: /var/run/ottla/login/password }
             {{- end }}
             {{- with $mirror.extraEnv }}
@@ -83,7 +84,6 @@ spec:
         {{- $secret := "{ secretName: %q, defaultMode: 288, items: [{ key: %s, path: %[2]s }] }" }}
         - name: tls
           secret: {{ printf $secret (include "ottla.tlsSecret" .) "ca.crt" }}
-        - name: login
-          secret: {{ printf $secret (default (include "ottla.adminSecret" .) $mirror.passwordSecret) "password" }}
+        {{- include "ottla.loginVolume" $login | nindent 8 }}
         {{- end }}
 {{- end }}
