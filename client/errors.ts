@@ -203,8 +203,8 @@ export class ClientError extends Error {
 }
 
 /**
- * A failure to secure a connection that may be transient, such as a certificate that is being replaced or a
- * token service that is down. A new client reports it at once; one that has been running retries for a while.
+ * A failure to secure a connection that may be transient, such as a certificate or a client secret that is
+ * being replaced. A new client reports it at once; one that has been running retries for a while.
  */
 export class SuspectedRefusal extends ClientError {}
 

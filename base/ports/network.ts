@@ -21,6 +21,7 @@ export interface SocketEvents {
 }
 
 export interface Socket {
+  /** The IP address, if the network has one; an outgoing TLS connection has the name that was asked for. */
   readonly remote: Address;
   /** With TLS: the subject of the peer's certificate (RFC 2253), or null unless one was sent and verified. */
   readonly peerSubject?: string | null | undefined;

@@ -104,7 +104,7 @@ function connect(options: ConnectOptions): Promise<Socket> {
     };
     const succeed = (): void => {
       stopWaiting();
-      resolve(opening.opened({ host, port }));
+      resolve(opening.opened(remoteOf(node)));
     };
     node.once("error", fail);
     node.once("connect", succeed);

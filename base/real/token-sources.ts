@@ -11,7 +11,7 @@ const postForm: TokenSources["postForm"] = async ({ url, authorization, form, ti
       headers: { authorization, accept: "application/json" },
       body: new URLSearchParams(form),
       redirect: "manual",
-      signal: AbortSignal.timeout(timeoutMs),
+      signal: AbortSignal.timeout(Math.ceil(timeoutMs)),
     });
     const body = await boundedText(response, bodyBytesMax);
     if (body === null) throw new Error("the response is larger than 1 MiB");
@@ -19,7 +19,7 @@ const postForm: TokenSources["postForm"] = async ({ url, authorization, form, ti
   } catch (error) {
     // The error itself says only "fetch failed".
     const { message, code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
-    throw new Error(`${new URL(url).origin}: ${message || code}`);
+    throw Object.assign(new Error(message || code), { code });
   }
 };
 

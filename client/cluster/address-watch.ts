@@ -8,6 +8,7 @@ import type { ClientEnv } from "../../base/ports/env.ts";
 import type { Address } from "../../base/ports/network.ts";
 import type { Connection } from "../connection/connection.ts";
 import type { AddressObserver } from "../connection/connection-pool.ts";
+import { LoginOutage } from "../connection/login-outage.ts";
 import { asError, ClientError, hasClientCode } from "../errors.ts";
 import { emitEvent } from "../events.ts";
 import { addressText, type ConnectionOptions } from "../options/connection-options.ts";
@@ -98,7 +99,7 @@ export class AddressWatch implements AddressObserver {
     const isSuspect = broker !== undefined && !this.#reached.has(where) && !this.#isBootstrap(where);
     if (!isSuspect || !hasClientCode(error, "CONNECT_FAILED", "REQUEST_TIMED_OUT", "MALFORMED_ANSWER"))
       return error;
-    if (error instanceof OtherClusterError) return error;
+    if (error instanceof OtherClusterError || error instanceof LoginOutage) return error;
     const known = this.#checked.get(keyOf(broker))?.fault;
     const answersAt = known?.kind === "unreachable" ? known.answersAt : null;
     const text = addressFaultText(broker, { kind: "unreachable", error, answersAt });
@@ -177,7 +178,8 @@ export class AddressWatch implements AddressObserver {
     const address = addressText(broker);
     const { cache } = this.#source;
     const isListed = this.#brokersAt(address).some(({ id }) => id === broker.id);
-    const isOutage = fault.kind === "unreachable" && this.#reached.has(address);
+    const isOutage =
+      fault.kind === "unreachable" && (this.#reached.has(address) || fault.error instanceof LoginOutage);
     const isReplaced = fault.kind === "otherCluster" && fault.clusterId === cache.clusterId;
     if (this.#isClosed || !isListed || isOutage || isReplaced) return;
     const text = addressFaultText(broker, fault);

@@ -16,6 +16,7 @@ import { asError, ClientError, isRefusal, isRetriable, RequestTimeoutError } fro
 import { emitEvent } from "../events.ts";
 import { HealthWatch } from "../health/health-watch.ts";
 import { Reachability } from "../health/reachability.ts";
+import { sslOf } from "../options/address-scheme.ts";
 import { type ConnectionOptions, parseBootstrap } from "../options/connection-options.ts";
 import { closedError, Sleeper } from "../timers.ts";
 import { AddressWatch } from "./address-watch.ts";
@@ -310,7 +311,10 @@ export class Cluster {
     // A call that never returns must not prevent the next one.
     this.#nextRebootstrapMs = clock.monotonicMs() + Math.max(connectTimeoutMs, rebootstrapIntervalMs);
     try {
-      const addresses = parseBootstrap(await rebootstrap());
+      const bootstrap = await rebootstrap();
+      const addresses = parseBootstrap(bootstrap);
+      if (sslOf({ bootstrap }) && !sslOf(this.#options))
+        throw new Error(`${bootstrap} asks for TLS, but the client was created without it; set ssl`);
       this.#bootstrap.splice(0, this.#bootstrap.length, ...addresses);
     } catch (error) {
       log.warn({ reason: asError(error).message }, "cannot get new bootstrap addresses");

@@ -20,7 +20,7 @@ import { sslOf } from "../options/address-scheme.ts";
 import { addressText } from "../options/connection-options.ts";
 import { closedError, type Sleeper } from "../timers.ts";
 import { Connection, type ConnectionSettings } from "./connection.ts";
-import { ThrottledLoginError } from "./login.ts";
+import { checkCredentials, ThrottledLoginError } from "./login.ts";
 
 const purposes = ["control", "produce", "fetch", "second fetch", "group", "health"] as const;
 /** A mirror has a connection for each broker of the other cluster. */
@@ -44,7 +44,7 @@ interface Slot {
 
 /** A client that has been connected for this long has shown that its settings work. */
 const runningAfterMs = 10_000;
-/** How long such a client retries a TLS or token failure at one address before its callers get the error. */
+/** How long such a client retries TLS, or a refused token request, at one address before it gives up. */
 export const refusalGraceMs = 30_000;
 /** The same if the broker refuses the login, which is rarely transient. */
 const loginGraceMs = 3_000;
@@ -282,6 +282,7 @@ export class ConnectionPool {
     const untilMs = clock.monotonicMs() + this.#settings.connectTimeoutMs;
     for (;;) {
       try {
+        if (this.#settings.sasl) checkCredentials(this.#env, this.#settings.sasl, slot.address);
         return await Connection.open(this.#env, slot.address, this.#settings, (connection) => {
           if (this.#sleeper.isClosed) throw closedError();
           slot.unready = connection;

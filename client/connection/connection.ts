@@ -179,7 +179,9 @@ export class Connection {
       if (!hasClientCode(error, "CONNECTION_LOST")) throw error;
       if (!connection.#hasReceived) throw closedEarlyError(address, settings, error);
       const text = `connect to ${addressText(address)}: the connection closed before the login was complete`;
-      throw new ClientError("CONNECT_FAILED", text, { cause: error });
+      const usesToken = /^oauthbearer$/i.test(settings.sasl?.mechanism ?? "");
+      const hint = usesToken ? "; the broker may be unable to load the identity provider's keys" : "";
+      throw new ClientError("CONNECT_FAILED", text + hint, { cause: error });
     }
     connection.#hasServed = false;
     return connection;

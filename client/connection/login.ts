@@ -9,7 +9,7 @@ import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import type { Input } from "../../proto/kafka/schema.ts";
 import * as scram from "../../proto/security/scram.ts";
 import type { ScramMechanism } from "../../proto/security/scram-credential.ts";
-import { asError, ClientError, LoginError, SuspectedRefusal } from "../errors.ts";
+import { asError, ClientError, LoginError } from "../errors.ts";
 import { addressText } from "../options/connection-options.ts";
 import {
   type CustomLogin,
@@ -17,7 +17,23 @@ import {
   type PasswordLogin,
   type SaslOptions,
 } from "../options/security-options.ts";
-import { bearerToken, claimsOf, forgetToken, type TokenLogin } from "./bearer-token.ts";
+import {
+  bearerToken,
+  claimsOf,
+  forgetToken,
+  sourceName,
+  spareToken,
+  type TokenLogin,
+} from "./bearer-token.ts";
+import {
+  currentPause,
+  endPause,
+  isOutage,
+  LoginOutage,
+  loginFailure,
+  noteFailure,
+  trustLogin,
+} from "./login-outage.ts";
 import { OptionCache } from "./option-cache.ts";
 
 export interface LoginChannel {
@@ -48,11 +64,26 @@ const iterationsMax = 1_000_000;
 /** Deriving one takes milliseconds, and all brokers of a cluster have the same salt. */
 const saltedPasswords = new OptionCache<{ input: string; salted: Promise<Uint8Array> }>();
 
-/** Rejects with ClientError: AUTHENTICATION_FAILED, or the connection's own error. */
+/** Rejects with ClientError: AUTHENTICATION_FAILED, LoginOutage, or the connection's own error. */
 export async function logIn(env: ClientEnv, sasl: SaslOptions, channel: LoginChannel): Promise<LoginSession> {
-  if (isCustomLogin(sasl)) return await new Login(env, sasl, channel).withCustom(sasl);
-  if ("username" in sasl) return await new Login(env, sasl, channel).withPassword(sasl);
-  return await new Login(env, sasl, channel).withToken(sasl);
+  const login = new Login(env, sasl, channel);
+  if (!isCustomLogin(sasl) && "username" in sasl) return await login.withPassword(sasl);
+  const session = await (isCustomLogin(sasl) ? login.withCustom(sasl) : login.withToken(sasl));
+  trustLogin(sasl);
+  endPause(env, sasl);
+  return session;
+}
+
+/** Throws like `logIn` while there are no credentials to use, which spares the broker a connection. */
+export function checkCredentials(env: ClientEnv, sasl: SaslOptions, address: Address): void {
+  const pause = currentPause(env, sasl);
+  if (pause === null || spareToken(env, sasl) !== null) return;
+  throw loginFailure(sasl, pause.kind, `${actionOf(sasl, address)}: ${pause.problem}`);
+}
+
+function actionOf(sasl: SaslOptions, address: Address): string {
+  const user = "username" in sasl ? ` as ${JSON.stringify(sasl.username)}` : "";
+  return `log in to ${addressText(address)}${user} with ${sasl.mechanism.toUpperCase()}`;
 }
 
 /**
@@ -75,8 +106,7 @@ class Login {
     this.#env = env;
     this.#channel = channel;
     this.#mechanism = sasl.mechanism.toUpperCase();
-    const user = "username" in sasl ? ` as ${JSON.stringify(sasl.username)}` : "";
-    this.#action = `log in to ${addressText(channel.address)}${user} with ${this.#mechanism}`;
+    this.#action = actionOf(sasl, channel.address);
   }
 
   async withPassword(sasl: PasswordLogin): Promise<LoginSession> {
@@ -96,10 +126,12 @@ class Login {
       this.#channel.timeoutMs,
     );
     const { subject, expiresAtMs } = claimsOf(value);
-    const advice =
+    const expiry =
       expiresAtMs !== null && expiresAtMs <= this.#env.clock.wallMs()
-        ? `the token expired at ${new Date(expiresAtMs).toISOString()}`
-        : "check the token's issuer, audience and signing key";
+        ? `expired at ${new Date(expiresAtMs).toISOString()}`
+        : null;
+    const advice =
+      expiry === null ? "check the token's issuer, audience and signing key" : `the token ${expiry}`;
     await this.#handshake();
     const pairs = Object.entries(extensions).map(([key, one]) => `${key}=${one}\x01`);
     try {
@@ -114,8 +146,14 @@ class Login {
         throw this.#failure(`the broker refused the token; ${advice}`);
       }
     } catch (error) {
-      if (!(error instanceof ThrottledLoginError)) forgetToken(this.#env, sasl);
-      throw error;
+      // A broker that cannot load the provider's keys closes the connection, and the token is still good.
+      if (!(error instanceof LoginError)) throw error;
+      forgetToken(this.#env, sasl);
+      if (expiry === null || !isOutage(sasl, "unclear")) throw error;
+      // Whatever renews the token cannot reach the provider, and has left the old one in place.
+      const problem = `no new token from ${sourceName(sasl)}: the last one ${expiry}`;
+      noteFailure(this.#env, sasl, "outage", problem);
+      throw new LoginOutage(`${this.#action}: ${problem}`);
     }
     return { principal: subject === null ? null : `User:${subject}`, lifetimeMs: this.#lifetimeMs };
   }
@@ -123,6 +161,7 @@ class Login {
   async withCustom(sasl: CustomLogin): Promise<LoginSession> {
     await this.#handshake();
     const { address, timeoutMs, ended } = this.#channel;
+    checkCredentials(this.#env, sasl, address);
     let failure: unknown = null;
     const fail = (error: unknown): never => {
       failure ??= error;
@@ -138,9 +177,12 @@ class Login {
     } catch (cause) {
       // The function may reword a refusal, but must not turn a lost connection into one.
       if (failure !== null && (failure === cause || !(failure instanceof LoginError))) throw failure;
+      const { message } = asError(cause);
+      if (failure !== null)
+        throw new ClientError("AUTHENTICATION_FAILED", `${this.#action}: ${message}`, { cause });
       // Without a refusal, it has probably failed to get its credentials.
-      const Failure = failure === null ? SuspectedRefusal : ClientError;
-      throw new Failure("AUTHENTICATION_FAILED", `${this.#action}: ${asError(cause).message}`, { cause });
+      noteFailure(this.#env, sasl, "unclear", message);
+      throw loginFailure(sasl, "unclear", `${this.#action}: ${message}`, { cause });
     }
     if (failure !== null) throw failure;
     return { principal: null, lifetimeMs: this.#lifetimeMs };

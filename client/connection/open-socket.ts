@@ -4,6 +4,7 @@ import type { Address, Socket } from "../../base/ports/network.ts";
 import type { ClientTls, TlsInput, TlsSpec } from "../../base/ports/tls.ts";
 import { TlsError } from "../../base/tls-error.ts";
 import { asError, ClientError, SuspectedRefusal } from "../errors.ts";
+import { isLoopback } from "../options/address-scheme.ts";
 import { addressText } from "../options/connection-options.ts";
 import type { SslOptions } from "../options/security-options.ts";
 import { OptionCache } from "./option-cache.ts";
@@ -11,6 +12,8 @@ import { OptionCache } from "./option-cache.ts";
 export interface SocketSettings {
   readonly connectTimeoutMs: number;
   readonly ssl?: boolean | SslOptions;
+  /** Refuses a connection whose other end is not on loopback, whatever its name suggests. */
+  readonly isLoopbackOnly?: boolean;
 }
 
 const defaultSsl: SslOptions = {};
@@ -22,15 +25,23 @@ export async function openSocket(
   address: Address,
   settings: SocketSettings,
 ): Promise<Socket> {
+  let socket: Socket;
   try {
     const target = { ...address, timeoutMs: settings.connectTimeoutMs };
     const tls = clientTlsOf(env, settings.ssl);
-    return await env.network.connect(tls === null ? target : { ...target, tls });
+    socket = await env.network.connect(tls === null ? target : { ...target, tls });
   } catch (error) {
     if (error instanceof TlsError && error.kind !== "closed") throw tlsFailure(address, error);
     const text = `connect to ${addressText(address)}: ${asError(error).message}`;
     throw new ClientError("CONNECT_FAILED", text, { cause: error });
   }
+  if (!settings.isLoopbackOnly || isLoopback(socket.remote.host)) return socket;
+  socket.start({ onData: () => {}, onDrain: () => {}, onClose: () => {} });
+  socket.destroy();
+  throw tlsFailure(
+    address,
+    "the scheme in bootstrap asks for TLS; use a port with TLS, or remove the scheme",
+  );
 }
 
 /** Null without TLS. Reads the keys and certificates on first use. Throws TlsError. */

@@ -1,6 +1,7 @@
 // shell: notices that no broker responds, from the requests that any broker could answer. Whatever else
 // fails, a client soon sends such a request to find out why.
 import type { Address } from "../../base/ports/network.ts";
+import { type LoginOutage, loginOutageIn } from "../connection/login-outage.ts";
 import { addressText } from "../options/connection-options.ts";
 import type { HealthCheck } from "./health-watch.ts";
 import { type Finding, listText, usualChecks } from "./problems.ts";
@@ -10,6 +11,7 @@ export class Reachability implements HealthCheck {
   #pending = 0;
   #isUnanswered = false;
   #reason = "the request is not answered";
+  #outage: LoginOutage | null = null;
   /** Since the last step. */
   #hasFailed = false;
   #hasAnswer = false;
@@ -28,6 +30,7 @@ export class Reachability implements HealthCheck {
       isOver = true;
       this.#pending--;
       this.#reason = error?.message ?? "the request is not answered";
+      this.#outage = loginOutageIn(error);
       this.#hasFailed = error !== null;
       if (error !== null) return;
       this.#hasAnswer = true;
@@ -46,8 +49,10 @@ export class Reachability implements HealthCheck {
   findings(): Finding[] {
     if (!this.#isUnanswered) return [];
     const message =
-      `cannot reach the cluster at ${listText(this.#bootstrap.map(addressText))} (${this.#reason}); ` +
-      "check that its brokers are running, and the options bootstrap, ssl and sasl";
+      this.#outage === null
+        ? `cannot reach the cluster at ${listText(this.#bootstrap.map(addressText))} (${this.#reason}); ` +
+          "check that its brokers are running, and the options bootstrap, ssl and sasl"
+        : `cannot ${this.#outage.message}; retrying until the identity provider is back`;
     return [{ code: "CLUSTER_UNREACHABLE", message, checks: usualChecks, isDormant: !this.#isTrying }];
   }
 }

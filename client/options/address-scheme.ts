@@ -23,24 +23,29 @@ function schemesOf({ bootstrap = "" }: SchemeSettings): string[] {
   return String(bootstrap).match(/[\w+]+(?=:\/\/)/g) ?? [];
 }
 
-/** The option `ssl`; or true without it, if the addresses have schemes and all of them ask for TLS. */
+/** The option `ssl`; or true without it, if the scheme of any address asks for TLS. */
 export function sslOf(settings: SchemeSettings): boolean | SslOptions {
-  const schemes = schemesOf(settings);
-  return settings.ssl || (schemes.length > 0 && schemes.every((one) => tlsScheme.test(one)));
+  return settings.ssl || schemesOf(settings).some((one) => tlsScheme.test(one));
 }
 
-/** Whether plain text to this host stays on the machine. */
+/** A `bootstrap` with other addresses of the same cluster, which asks for TLS if that of `settings` does. */
+export function withSchemeOf({ bootstrap = "" }: SchemeSettings, addresses: string): string {
+  if (!sslOf({ bootstrap })) return addresses;
+  return addresses.replace(/[^,\s]+/g, (address) => `SSL://${withoutScheme(address)}`);
+}
+
+/** Whether plain text to this host stays on the machine. `127.0.0.256` is a name, and could be anywhere. */
 export function isLoopback(host: string): boolean {
-  return /^(localhost|127(\.\d+){3}|\[?::1\]?)$/.test(host);
+  return /^(localhost|(::ffff:)?127(\.(25[0-5]|(2[0-4]|1\d|[1-9]?)\d)){3}|\[?::1\]?)$/.test(host);
 }
 
 /** One warning for each scheme that the client cannot follow. */
 export function schemeWarnings(settings: SchemeSettings): string[] {
   const usesTls = Boolean(sslOf(settings));
   const problemOf = (scheme: string): string | null => {
-    if (tlsScheme.test(scheme) && !usesTls)
-      return "the addresses disagree about TLS; give all the same scheme";
-    if (plainScheme.test(scheme) && usesTls) return "ssl is set; remove one of them";
+    if (plainScheme.test(scheme) && settings.ssl) return "ssl is set; remove one of them";
+    if (plainScheme.test(scheme) && usesTls)
+      return "the addresses disagree about TLS, so it is used for all; give all the same scheme";
     if (/^sasl_/i.test(scheme) && !settings.sasl) return "the client has no login; set sasl";
     if ([tlsScheme, plainScheme, neutralScheme].some((kind) => kind.test(scheme))) return null;
     return "only the port selects a listener; remove the name, and set ssl and sasl if it needs them";

@@ -1,10 +1,12 @@
 // shell: sends one request to a schema registry, trying each of its URLs once. Only a response in the
 // registry's own format counts: anything else may come from a proxy or from a wrong address.
+
 import { limits } from "../../base/limits.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import type { HttpCall, HttpResponse } from "../../base/ports/http.ts";
 import { untilAborted } from "../../base/with-timeout.ts";
-import { asError, ClientError, RegistryError } from "../errors.ts";
+import { LoginOutage } from "../connection/login-outage.ts";
+import { asError, ClientError, hasClientCode, RegistryError } from "../errors.ts";
 import type { ConnectionOptions } from "../options/connection-options.ts";
 import { registryOptionsOf } from "../options/registry-options.ts";
 import { closedError } from "../timers.ts";
@@ -66,7 +68,8 @@ export class RegistryRequests {
       } catch (error) {
         this.#checkOpen();
         if (error instanceof RegistryError) this.#preferred = url;
-        if (error instanceof ClientError && error.code !== "AUTHENTICATION_FAILED") throw error;
+        const hasNoToken = error instanceof LoginOutage || hasClientCode(error, "AUTHENTICATION_FAILED");
+        if (!hasNoToken && error instanceof ClientError) throw error;
         if (error instanceof UnusableResponse) status = error.status;
         problems.push(`${url}: ${asError(error).message}`);
       }

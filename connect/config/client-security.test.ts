@@ -136,3 +136,11 @@ it.each([" pw ", " pw \n"])("keeps the spaces of the password %j", (password) =>
   const { connection } = readWorkerSettings({ ...secured, "sasl.username": "a ", "sasl.password": password });
   expect(connection.sasl).toMatchObject({ username: "a", password: " pw " });
 });
+
+it("an override within the worker's cluster keeps the TLS that the worker's scheme asks for", () => {
+  const worker = { "bootstrap.servers": "SSL://one:9093,SSL://two:9093" };
+  const at = (servers: string) => clientsOf(worker, overrides("producer", { "bootstrap.servers": servers }));
+  const kept = expect.stringMatching(/^SSL:\/\/two:9093 /);
+  expect(at("two:9093")).toMatchObject({ producer: kept, extra: kept, admin: kept });
+  expect(at("other:9092").producer).toBe("other:9092 plain nobody");
+});

@@ -10,6 +10,7 @@ import {
   connectionFromProperties,
   isSecurityProperty,
   parseBootstrap,
+  withSchemeOf,
 } from "../../client/core.ts";
 import { orElse } from "../errors.ts";
 import type { Config } from "../options.ts";
@@ -128,7 +129,7 @@ export function taskSecurity(
   worker: Config,
   connector: Config,
   kind: "producer" | "consumer",
-): { readonly client: SecurityFinding; readonly admin: SecurityFinding } {
+): { readonly client: SecurityFinding; readonly admin: SecurityFinding; readonly bootstrap: string } {
   const base = layerOf(worker, "", defaultBootstrap);
   const ofKind = layerOf(worker, `${kind}.`, base.bootstrap);
   const override = layerOf(connector, `${kind}.override.`, ofKind.bootstrap);
@@ -144,5 +145,9 @@ export function taskSecurity(
   return {
     client: securityOf(ofKind, override),
     admin: securityOf(ofKind, ...admin, override, ...adminOverride),
+    // An override that inherits the login must also inherit the TLS that a scheme asks for.
+    bootstrap: [base, ofKind]
+      .filter((layer) => layer.bootstrap !== bootstrap && isWithin(bootstrap, layer.bootstrap))
+      .reduce((addresses, layer) => withSchemeOf(layer, addresses), bootstrap),
   };
 }

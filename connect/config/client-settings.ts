@@ -231,9 +231,14 @@ export function readClientSettings(
   for (const { problem } of [producer.client, consumer.client, producer.admin, consumer.admin]) {
     if (problem !== null) problems.set(...problem);
   }
+  const secured = (own: Record<string, unknown>, { client, bootstrap }: typeof producer) => ({
+    ...own,
+    ...(own.bootstrap !== undefined && { bootstrap: bootstrap.trim() }),
+    ...client.security,
+  });
   const clients = {
-    producer: { ...read("producer"), ...producer.client.security },
-    consumer: { ...read("consumer"), ...consumer.client.security },
+    producer: secured(read("producer"), producer),
+    consumer: secured(read("consumer"), consumer),
     admin: read("admin"),
     adminSecurity: { producer: producer.admin.security, consumer: consumer.admin.security },
   };

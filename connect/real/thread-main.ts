@@ -1,6 +1,8 @@
 // entry: the thread of one task.
+
 import { parentPort, workerData } from "node:worker_threads";
 import { realClientEnv } from "../../base/real/client-env.ts";
+import { trustLogin } from "../../client/shells.ts";
 import { redactorOf } from "../config/resolve-connector.ts";
 import { logThrough } from "../runtime/log-lines.ts";
 import { failureOf, startTask } from "../runtime/start-task.ts";
@@ -47,7 +49,10 @@ port.on("message", (message: ToThread) => {
 
 async function main(): Promise<void> {
   const sasl = { mechanism: "oauthbearer", oauthBearerProvider: remote("loadToken") } as const;
-  const context = await loadWorkerContext(worker, usesTokenProvider ? { ...connection, sasl } : connection);
+  const own = usesTokenProvider ? { ...connection, sasl } : connection;
+  // The worker has logged in with it, so a task that starts during an outage of its source waits.
+  if (own.sasl) trustLogin(own.sasl);
+  const context = await loadWorkerContext(worker, own);
   if (isStopped) return;
   // Such as an exception in a timer of the connector. Node would pass it to the worker with its secrets.
   process.on("uncaughtException", (error) => end(failureOf(error, redactorOf(context, spec.config))));

@@ -1,6 +1,7 @@
 // What connects one kafkajs client to the cluster: the environment and connection options for its native
 // clients, and the metadata. Unlike a native client, it connects at once, and can do so again after a
 // disconnect.
+
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { KafkaConfig, Logger, TopicOffsets } from "kafkajs";
 import type { ClientEnv } from "../../../base/ports/env.ts";
@@ -10,6 +11,7 @@ import { ErrorCode } from "../../../proto/errors.ts";
 import { topicNameLengthMax } from "../../../proto/topic-name.ts";
 import { Cluster } from "../../cluster/cluster.ts";
 import type { TopicInfo } from "../../cluster/metadata-cache.ts";
+import { trustLogin } from "../../connection/login-outage.ts";
 import type { OnClientEvent } from "../../events.ts";
 import { type ConnectionConfig, parseBootstrap, readConnection } from "../../options/connection-options.ts";
 import type { SaslOptions } from "../../options/security-options.ts";
@@ -69,6 +71,7 @@ export class ClusterLink {
   #brokers: readonly string[] | null = null;
   /** One object for all native clients, so that they share the salted password. */
   #login: SaslOptions | null = null;
+  #hasConnected = false;
 
   constructor({ config, logger }: KafkaContext, options: LinkOptions, events: RequestEvents) {
     this.#config = config;
@@ -121,6 +124,8 @@ export class ClusterLink {
     const { brokers, sasl } = this.#config;
     const options = nativeOptions(this.#config, this.#options);
     this.#login ??= nativeLogin(sasl, this.#logger);
+    // A consumer that restarts during an outage of its token provider must wait for it, and not end.
+    if (this.#hasConnected && this.#login !== null) trustLogin(this.#login);
     return {
       ...options,
       bootstrap: this.#brokers ?? checkedBrokers(brokers),
@@ -210,6 +215,7 @@ export class ClusterLink {
       await cluster.connections.tryAddress(seed, "control");
       signal.throwIfAborted();
       this.#cluster = cluster;
+      this.#hasConnected = true;
       return cluster;
     } catch (thrown) {
       close();

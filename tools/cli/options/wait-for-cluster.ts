@@ -1,13 +1,16 @@
 // Waits for bootstrap servers and for an active controller before a command starts, and chooses the
 // default bootstrap servers. A client would retry for a minute, but at a terminal the cause is usually a
 // mistyped name or a stopped cluster, so commands fail fast and suggest a remedy.
+
 import type { ClientEnv } from "../../../base/ports/env.ts";
 import type { Address } from "../../../base/ports/network.ts";
 import { sleep, withTimeout } from "../../../base/with-timeout.ts";
 import { addressFaultText, isMisconfigured } from "../../../client/cluster/address-fault.ts";
 import { checkAddress } from "../../../client/cluster/advertised-address.ts";
 import { Connection } from "../../../client/connection/connection.ts";
+import { LoginOutage } from "../../../client/connection/login-outage.ts";
 import { type ClientError, isRefusal } from "../../../client/errors.ts";
+import { sslOf } from "../../../client/options/address-scheme.ts";
 import {
   addressText,
   type ConnectionConfig,
@@ -53,8 +56,8 @@ export async function waitForBootstrap(
     if (failures === null) return;
     const isOver = env.clock.monotonicMs() + pauseMs >= deadlineMs;
     const isHopeless = waitMs === undefined && failures.every(({ isFinal }) => isFinal);
-    const refusal = failures.find(({ error }) => isRefusal(error))?.error;
-    if (isRefusal(refusal) && (isOver || waitMs === undefined)) throw refusalFailure(refusal, config);
+    const refusal = failures.map(({ error }) => error).find(endsCommand);
+    if (refusal !== undefined && (isOver || waitMs === undefined)) throw refusalFailure(refusal, config);
     if (isHopeless) throw failureOf(failures);
     if (isOver) {
       const [voters] = config.sasl ? await missingVotersText(env, config) : [];
@@ -66,8 +69,13 @@ export async function waitForBootstrap(
 
 /** For a command that waits for its cluster by itself. Rejects only if the login or TLS is refused. */
 export async function checkLogin(env: ClientEnv, config: ConnectionConfig): Promise<void> {
-  const refusal = (await failuresAt(env, config, defaultWaitMs))?.map(({ error }) => error).find(isRefusal);
+  const refusal = (await failuresAt(env, config, defaultWaitMs))?.map(({ error }) => error).find(endsCommand);
   if (refusal !== undefined) throw refusalFailure(refusal, config);
+}
+
+/** At the start, a provider that is down looks like a wrong URL, which nobody wants to wait for. */
+function endsCommand(error: unknown): error is ClientError {
+  return isRefusal(error) || error instanceof LoginOutage;
 }
 
 interface Failure extends ConnectFailure {
@@ -98,12 +106,16 @@ async function failuresAt(
   }
 }
 
-function refusalFailure(refusal: ClientError, { ssl, sasl }: ConnectionConfig): ClusterFailure {
+function refusalFailure(refusal: ClientError, config: ConnectionConfig): ClusterFailure {
+  if (refusal instanceof LoginOutage) {
+    const remedy = "Check --command-config for the provider's URL, and that the provider is running.";
+    return new ClusterFailure(`${refusal.message}. ${remedy}`, refusal);
+  }
   const isTls = refusal.code === "TLS_FAILED";
   const flags = isTls
     ? "--tls, --tls-ca, --tls-cert and --tls-key"
     : "--user, --sasl-mechanism and --token-file";
-  const verb = (isTls ? ssl : sasl) ? "Check" : "Use";
+  const verb = (isTls ? sslOf(config) : config.sasl) ? "Check" : "Use";
   return new ClusterFailure(`${refusal.message}. ${verb} --command-config, or the flags ${flags}.`, refusal);
 }
 

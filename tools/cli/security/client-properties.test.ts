@@ -10,3 +10,8 @@ it.each([`a\${env:X}1`, `\\\${file:/a:b}" `])("a worker reads the password %j ba
   const raw = Object.fromEntries(parseProperties(text).map(({ name, value }) => [name, value]));
   expect(readWorkerSettings(resolveWorkerConfig(raw)).connection.sasl).toMatchObject({ password });
 });
+
+it("a scheme that asks for TLS becomes the protocol, because other clients ignore schemes", () => {
+  const login = { name: "shop", password: "s3cret", mechanism: "SCRAM-SHA-512" } as const;
+  expect(clientProperties({ bootstrap: "SASL_SSL://a:9093" }, login)).toContain("security.protocol=SASL_SSL");
+});

@@ -1,8 +1,10 @@
 // The client.properties of a user, for Ottla's commands and for Java. The brokers and the trusted
 // certificates are those of the command's own connection; none of that connection's secrets are copied.
+
 import { resolve } from "node:path";
 import { formatJaas } from "../../../base/formats/jaas.ts";
 import { formatProperties } from "../../../base/formats/properties.ts";
+import { sslOf } from "../../../client/options/address-scheme.ts";
 import type { ScramMechanism } from "../../../proto/security/scram-credential.ts";
 import type { CommandConnection } from "../options/connection.ts";
 
@@ -31,7 +33,7 @@ export function clientProperties({ bootstrap, ssl }: CommandConnection, login: L
   const options = new Map(Object.entries({ username: login.name, password: login.password }));
   const text = formatProperties({
     "bootstrap.servers": bootstrap,
-    "security.protocol": ssl ? "SASL_SSL" : "SASL_PLAINTEXT",
+    "security.protocol": sslOf({ bootstrap, ssl: ssl ?? false }) ? "SASL_SSL" : "SASL_PLAINTEXT",
     "sasl.mechanism": login.mechanism,
     "sasl.jaas.config": formatJaas({ module, options }),
     ...trustProperties(ssl),

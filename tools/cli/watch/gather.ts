@@ -6,6 +6,7 @@ import { messageOf } from "../../../base/message-of.ts";
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { getFromNode, type HttpAccess, openAccess } from "../../../base/real/http-client.ts";
 import { Admin } from "../../../client/index.ts";
+import { withSchemeOf } from "../../../client/options/address-scheme.ts";
 import { addressText } from "../../../client/options/connection-options.ts";
 import { ClusterProbe } from "../../operations/status/cluster-probe.ts";
 import { HealthWatch, type Probed } from "../../operations/status/health-watch.ts";
@@ -149,7 +150,8 @@ export class Gatherer {
   #startCanary(bootstrap: string): void {
     const { requestTimeoutMs, writes } = this.#options;
     if (!writes || this.#canary !== null || this.#ends.signal.aborted) return;
-    const connection = { ...this.#options.connection, bootstrap };
+    const given = this.#options.connection;
+    const connection = { ...given, bootstrap: withSchemeOf(given, bootstrap) };
     // A request that hangs must not block the next ones or keep the process alive.
     const timeouts = { connectTimeoutMs: requestTimeoutMs, requestTimeoutMs };
     const admin = new Admin({

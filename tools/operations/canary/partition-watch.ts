@@ -1,6 +1,8 @@
 // adapter: polls all brokers at once for the leader and the ISR of a topic's first partition.
+
 import { realClock } from "../../../base/real/clock.ts";
 import { withTimeout } from "../../../base/with-timeout.ts";
+import { sslOf } from "../../../client/options/address-scheme.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import { BrokerWire, bootstrapAddresses, type WireConfig } from "./wire.ts";
 
@@ -62,8 +64,8 @@ export class PartitionWatch implements Disposable {
   async #open(address: string): Promise<BrokerWire> {
     const pending = this.#opening.get(address);
     if (pending !== undefined) return await pending;
-    const { ssl, sasl } = this.#connection;
-    const opening = BrokerWire.open(this.#connection, address, ssl || sasl ? securedOpenMs : pollMs);
+    const isSecured = sslOf(this.#connection) || this.#connection.sasl;
+    const opening = BrokerWire.open(this.#connection, address, isSecured ? securedOpenMs : pollMs);
     this.#opening.set(address, opening);
     const wire = await opening.finally(() => this.#opening.delete(address));
     this.#wires.set(address, wire);

@@ -11,7 +11,7 @@ import { nodeTls, secureContextOf } from "../../../base/real/tls/context.ts";
 import { type LoginChannel, logIn } from "../../../client/connection/login.ts";
 import { clientTlsOf } from "../../../client/connection/open-socket.ts";
 import { type ConnectionConfig, readConnection } from "../../../client/core.ts";
-import { sslOf } from "../../../client/options/address-scheme.ts";
+import { sslOf, withoutScheme } from "../../../client/options/address-scheme.ts";
 import type { ApiDefinition } from "../../../proto/kafka/apis.ts";
 import { FrameSplitter } from "../../../proto/kafka/frame-splitter.ts";
 import { decodeResponse, encodeRequest } from "../../../proto/kafka/frames.ts";
@@ -31,7 +31,7 @@ export async function openSocket(
 ): Promise<Socket> {
   const { connectTimeoutMs: timeoutMs, sasl } = readConnection("ottla bench", connection);
   const colon = address.lastIndexOf(":");
-  const host = address.slice(0, colon);
+  const host = withoutScheme(address.slice(0, colon));
   const login = sasl === null ? null : new RawLogin();
   let isLoggingIn = login !== null;
   const callback: OnReadOpts["callback"] = (bytes, chunk) => {

@@ -2,12 +2,14 @@
 // notes. All brokers are asked about themselves in parallel (broker-requests.ts). Topics are read from the
 // broker with the newest metadata among those that reach the controller, because a broker that is cut off
 // still describes the cluster as it last saw it.
+
 import type { ClientEnv } from "../../../base/ports/env.ts";
 import { sleep, withTimeout } from "../../../base/with-timeout.ts";
 import { AdminClient } from "../../../client/admin/admin.ts";
 import type { QuorumDescription } from "../../../client/admin/quorum.ts";
 import { Connection } from "../../../client/connection/connection.ts";
 import { asError, hasClientCode } from "../../../client/errors.ts";
+import { withSchemeOf } from "../../../client/options/address-scheme.ts";
 import {
   type ConnectionConfig,
   parseBootstrap,
@@ -277,7 +279,8 @@ class Inspection {
    */
   async #hanging(partitions: readonly TopicPartition[]): Promise<TopicPartition[]> {
     if (partitions.length === 0) return [];
-    const bootstrap = this.#reachability.brokers.filter(isUp).map(({ address }) => address);
+    const addresses = this.#reachability.brokers.filter(isUp).map(({ address }) => address);
+    const bootstrap = withSchemeOf(this.#config, addresses.join(","));
     await using admin = new AdminClient(this.#env, { ...this.#config, bootstrap, apiTimeoutMs: settleMs });
     const finding = admin.findHangingTransactions({ partitions, idleForMs: 0 });
     return (await this.#check("open transactions", finding)) ?? [];

@@ -1,6 +1,7 @@
 // The canary's switch, which all viewers share. It writes only while a page renews its lease.
 
 import { pause } from "../../../../base/real/pause.ts";
+import { withSchemeOf } from "../../../../client/core.ts";
 import type { Admin } from "../../../../client/index.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import { isOtherCluster, otherCluster } from "../cluster/dev-identity.ts";
@@ -97,7 +98,7 @@ export class Canary {
         this.#writer === writer ? report(value) : undefined;
     const writer = startCanary(
       this.#admin,
-      { ...connection, bootstrap },
+      { ...connection, bootstrap: withSchemeOf(connection, bootstrap) },
       {
         sent: whileCurrent((atMs) => this.waits.sent(atMs)),
         acknowledged: whileCurrent((atMs) => {
