@@ -283,7 +283,10 @@ describe("the chart", skipWhen(missingHelm), () => {
     const clusterId = "_w7yHnx3TrKNyqAcKXUw4A";
     const given = rendered({ clusterId }).one("ConfigMap", "events-ottla-cluster");
     expect(given).toMatchObject({ immutable: true, data: { clusterId, controllers: "3" } });
-    expect(given.metadata.annotations).toEqual({ "helm.sh/resource-policy": "keep" });
+    expect(given.metadata.annotations).toEqual({
+      "helm.sh/resource-policy": "keep",
+      "ottla/least-privilege": "true",
+    });
     const generate = () => rendered().one("ConfigMap", "events-ottla-cluster").data;
     const created = Array.from({ length: 12 }, generate);
     for (const { clusterId } of created) expect(clusterId).toMatch(/^[A-Za-z0-9_][A-Za-z0-9_-]{20}[AQgw]$/);

@@ -41,7 +41,8 @@ security:
   adminSecret: ""
   # Gives Connect, the console and the mirror users of their own instead of the admin, and Connect's REST API TLS. With
   # auto, a new release has it, and an existing one stays as it is. If you only render the chart (helm template, Argo
-  # CD), set it to true, and create its secrets. See docs/operate/helm.md.
+  # CD), set it to true, and create its secrets. See docs/operate/helm.md. To change a password, edit the secret
+  # FULLNAME-users, upgrade (with Argo CD, delete the job instead), and restart that component.
   leastPrivilege: auto
   # To secure a running cluster without an outage, set this to `listener`, then to `peers`, and then to "" again. See
   # docs/operate/security/enable.md.
