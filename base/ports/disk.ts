@@ -10,6 +10,8 @@
 // Descriptors: any number of files can be open. A call that returns a promise waits for a descriptor. The
 // others throw EMFILE or ENFILE only if the process gets none for seconds, even after closing its files.
 //
+// Modes: a new file is closed to accounts other than its owner and group. Existing files keep their modes.
+//
 // Buffers: `writeAt` and `readAt` do not use the buffers after they return.
 
 export type DiskErrorCode =
@@ -65,8 +67,11 @@ export interface DiskFile {
 }
 
 export interface Disk {
-  /** Opens for reading and writing. Without `create` a missing file is an ENOENT. */
-  open(path: string, options: { create: boolean }): DiskFile;
+  /**
+   * Opens for reading and writing. Without `create` a missing file is an ENOENT. `isShared`: another process
+   * may truncate the file, so it is opened only for writes at its end, which then leave no gap.
+   */
+  open(path: string, options: { create: boolean; isShared?: boolean }): DiskFile;
   /** The sorted names in a folder, without "." and "..". */
   list(path: string): string[];
   exists(path: string): boolean;

@@ -22,6 +22,9 @@ const workerFilesMax = 16;
 /** The maximum fraction of the descriptors that files with unsynced writes should hold. */
 const dirtyShare = 0.75;
 
+/** Of new files. Logs and the sync journal hold password hashes, and Connect's topics hold passwords. */
+export const fileMode = 0o640;
+
 /** The pool's system calls. Tests replace them to inject failures. */
 export interface PoolCalls {
   openSync(path: string, flags: number | string, mode?: number): number;
@@ -278,7 +281,7 @@ export class DescriptorPool {
 
   #open(path: string, flags: number | string): number {
     this.#shrinkTo(this.max - 1);
-    return this.#despiteShortage(() => this.calls.openSync(path, flags, 0o644));
+    return this.#despiteShortage(() => this.calls.openSync(path, flags, fileMode));
   }
 
   #despiteShortage<T>(call: () => T): T {

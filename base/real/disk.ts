@@ -21,7 +21,7 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import type { Disk } from "../ports/disk.ts";
 import { setTimeout } from "../timers.ts";
-import { type DescriptorPool, descriptorPool } from "./descriptor-pool.ts";
+import { type DescriptorPool, descriptorPool, fileMode } from "./descriptor-pool.ts";
 import { attempt, diskError, RealFile } from "./disk-file.ts";
 import { lockFolder } from "./folder-lock.ts";
 
@@ -29,10 +29,10 @@ export function realDisk(pool: DescriptorPool = descriptorPool()): Disk {
   const names = renaming();
   const unlinking = (path: string): void => attempt(path, "open", () => pool.unlinking(path));
   return {
-    open: (path, { create }) =>
+    open: (path, { create, isShared }) =>
       attempt(path, "open", () => {
-        const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0);
-        return new RealFile(pool, path, flags);
+        const access = isShared ? constants.O_WRONLY | constants.O_APPEND : constants.O_RDWR;
+        return new RealFile(pool, path, access | (create ? constants.O_CREAT : 0));
       }),
     list: (path) => attempt(path, "list", () => pool.briefly(() => readdirSync(path)).sort()),
     exists: (path) => existsSync(path),
@@ -91,12 +91,12 @@ export function readOnlyDisk(pool: DescriptorPool = descriptorPool()): Disk {
 /**
  * Node's recursive mkdir does not return where an existing folder accepts no folders (/proc reports ENOENT).
  */
-function makeDirectory(path: string): void {
+export function makeDirectory(path: string, mode = 0o777): void {
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return;
   const parent = dirname(path);
   if (parent !== path && !existsSync(parent)) makeDirectory(parent);
   try {
-    mkdirSync(path);
+    mkdirSync(path, mode);
   } catch (error) {
     if (!statSync(path, { throwIfNoEntry: false })?.isDirectory()) throw error;
   }
@@ -120,10 +120,13 @@ export async function syncDirectory(path: string, pool: DescriptorPool = descrip
 /** Creating or truncating a file may wait for the journal of the file system, for seconds on a slow disk. */
 async function writeSmallFile(pool: DescriptorPool, path: string, content: Uint8Array): Promise<void> {
   try {
-    await pool.borrow({ path, flags: "w", open: () => openInPool(path, "w", 0o644) }, async (descriptor) => {
-      await writeInPool(descriptor, content);
-      await syncInPool(descriptor);
-    });
+    await pool.borrow(
+      { path, flags: "w", open: () => openInPool(path, "w", fileMode) },
+      async (descriptor) => {
+        await writeInPool(descriptor, content);
+        await syncInPool(descriptor);
+      },
+    );
   } catch (error) {
     throw diskError(error, path, "write");
   }

@@ -6,7 +6,7 @@ import type { Level } from "level";
 import { DiskError } from "../disk-error.ts";
 import type { KeyValueStore, KeyValueStores, KvChange, KvEntry, KvRange } from "../ports/kv.ts";
 import { untilDescriptorFree } from "./descriptor-pool.ts";
-import { syncDirectory } from "./disk.ts";
+import { makeDirectory, syncDirectory } from "./disk.ts";
 
 type Database = Level<string, Uint8Array>;
 
@@ -16,6 +16,8 @@ export function realStores(): KeyValueStores {
 
 async function open(path: string): Promise<KeyValueStore> {
   const { Level } = await import("level");
+  // LevelDB chooses the modes of its files, so the folder keeps other accounts out.
+  await withDiskErrors({ path, doing: "open store" }, async () => makeDirectory(path, 0o770));
   const database: Database = new Level(path, { keyEncoding: "utf8", valueEncoding: "view" });
   await withDiskErrors({ path, doing: "open store" }, () => database.open());
   // LevelDB syncs its files and their folder, but not the name of the folder.

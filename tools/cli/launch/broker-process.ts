@@ -44,7 +44,8 @@ export class BrokerProcess {
     /** If true, Ctrl-C at the terminal does not reach the broker. */
     isApart?: boolean | undefined;
   }): BrokerProcess {
-    const log = openSync(options.log, "a");
+    // It may get audit events.
+    const log = openSync(options.log, "a", 0o660);
     const child = spawn(
       process.execPath,
       [options.launcher ?? launcher, "start", "--config", options.properties],

@@ -85,7 +85,8 @@ export class ClusterFolder {
   writeProperties(id: number, properties: Readonly<Record<string, string>>): void {
     mkdirSync(this.brokerPath(id), { recursive: true });
     const lines = Object.entries(properties).map(([name, value]) => `${name}=${value}`);
-    writeFileSync(this.propertiesPath(id), `${lines.join("\n")}\n`);
+    // Settings may hold passwords.
+    writeFileSync(this.propertiesPath(id), `${lines.join("\n")}\n`, { mode: 0o660 });
   }
 
   /** Keeps other users of this machine from the broker's records, credentials and log. */
