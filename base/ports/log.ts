@@ -9,6 +9,8 @@ export interface Log {
   info(fields: LogFields, message: string): void;
   warn(fields: LogFields, message: string): void;
   error(fields: LogFields, message: string): void;
+  /** Like `info`, but at any log level. It is for audit events. Absent: they go to `info`. */
+  always?(fields: LogFields, message: string): void;
   /** A logger that adds these fields to each event. */
   child(fields: LogFields): Log;
 }

@@ -47,6 +47,10 @@ class PinoLog implements Log {
     this.logger().error(fields, message);
   }
 
+  always(fields: LogFields, message: string): void {
+    this.logger().info(fields, message);
+  }
+
   child(fields: LogFields): Log {
     return new PinoLog(this.level, () => this.logger().child(fields));
   }

@@ -251,22 +251,29 @@ function isMissing({ metadata }: BrokerDeps, name: string): boolean {
   return isTopicName(name) && !isInternalTopic(name) && findTopic(metadata.image, name) === undefined;
 }
 
+export interface CreationContext extends RequestContext {
+  /** Set by the gate, for the audit log: a Metadata response does not show which topics are new. */
+  readonly onCreation?: (topics: readonly { readonly name: string; readonly errorCode: number }[]) => void;
+}
+
 async function createTopics(
   deps: BrokerDeps,
   names: readonly string[],
-  context: RequestContext,
+  context: CreationContext,
 ): Promise<void> {
   const topics = names.map((name) => ({ name, numPartitions: -1, replicationFactor: -1 }));
   const { clientId, principal } = context;
   try {
-    await createTopicsAndWait(deps, topics, {
+    const results = await createTopicsAndWait(deps, topics, {
       clientId,
       principal,
       timeoutMs: creationTimeoutMs,
       appliedTimeoutMs,
     });
+    context.onCreation?.(results);
   } catch (error) {
     // The Metadata response then says that the topic is unknown, and the client asks again.
     if (!(error instanceof BrokerError)) throw error;
+    context.onCreation?.(names.map((name) => ({ name, errorCode: error.code })));
   }
 }

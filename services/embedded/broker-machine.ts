@@ -315,6 +315,7 @@ export class ClusterLog {
       info: at("info"),
       warn: at("warn"),
       error: at("error"),
+      always: (more, message) => this.add(broker, "info", message, { ...fields, ...more }),
       child: (more) => this.logOf(broker, lowest, { ...fields, ...more }),
     };
   }

@@ -19,10 +19,19 @@ export type AuditEvent = Origin &
       }
     /** "wouldDeny": allowed only because the authorizer is in audit mode. */
     | (Access & { readonly kind: "denied" | "wouldDeny"; readonly api: string; readonly clientId: string })
-    | { readonly kind: "change"; readonly principal: string; readonly api: string; readonly what: string }
+    | {
+        readonly kind: "change";
+        readonly principal: string;
+        readonly api: string;
+        readonly what: string;
+        /** Absent for requests over HTTP. */
+        readonly clientId?: string;
+        /** Only for the schema registry. */
+        readonly result?: string;
+      }
   );
 
 export interface Audit {
-  /** Never throws and never waits. Repeats of an event are counted. */
-  add(event: AuditEvent): void;
+  /** Never throws and never waits. Repeats are counted, but those of a change only if it `isRoutine`. */
+  add(event: AuditEvent, isRoutine?: boolean): void;
 }

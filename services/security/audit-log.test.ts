@@ -77,6 +77,18 @@ test("a flood of one kind is cut short, and does not crowd out the others", () =
   ]);
 });
 
+test("routine changes are counted for ten minutes, and never dropped", async () => {
+  const { audit, lines, pass } = fixture(inFile);
+  for (let commit = 0; commit < 100; commit++) {
+    audit.add(change("x"), true);
+    await pass(5_000);
+  }
+  for (let group = 0; group < 2_100; group++) audit.add(change(String(group)), true);
+  await pass(101_000);
+  expect(lines().filter(({ what }) => what === "x")).toMatchObject([{ count: 1 }, { count: 99 }]);
+  expect(lines()).toHaveLength(2_102);
+});
+
 test("a full file is renamed", async () => {
   const { audit, lines, pass } = fixture(inFile, "ottla.audit.log.max.bytes=1024");
   for (const letter of "abc") {

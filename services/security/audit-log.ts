@@ -3,9 +3,12 @@
 // Clients decide how many events there are, so everything is bounded. The first occurrence of an event is
 // written in the same turn; its repeats are counted, and written as one line when the interval ends. Each
 // kind has its own budget of distinct events per interval, so failed logins cannot crowd out denials. Changes
-// are always written. The file is not synced: a power cut may lose its last lines.
+// are never dropped, and only routine ones are counted.
+//
+// The file is opened for each turn's events, so it follows whatever renames, deletes or truncates it. It is
+// not synced: a power cut may lose its last lines.
+import { logAudit, shortened } from "../../base/audit-line.ts";
 import type { Timer } from "../../base/ports/clock.ts";
-import type { DiskFile } from "../../base/ports/disk.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -13,8 +16,10 @@ import { ConfigError } from "../config/setting-types.ts";
 import type { Audit, AuditEvent } from "./audit-event.ts";
 
 const intervalMs = 10_000;
+/** Long, so that consumers that commit every few seconds do not push other events out of the file. */
+const routineIntervalMs = 600_000;
 const distinctPerKindMax = 2_000;
-const textLengthMax = 1_000;
+const openOptions = { create: true, isShared: true };
 
 type Kind = AuditEvent["kind"];
 type Entry = (AuditEvent | { readonly kind: "dropped"; readonly of: Kind }) & { readonly count: number };
@@ -31,6 +36,7 @@ interface AuditLogOptions {
 interface Tally {
   readonly seen: Map<string, { readonly event: AuditEvent; repeats: number }>;
   dropped: number;
+  readonly timer: Timer;
 }
 
 /** Records nothing on a node without security settings. Throws ConfigError. */
@@ -50,8 +56,6 @@ export class AuditLog implements Audit {
   readonly #log: Log;
   readonly #tallies = new Map<Kind, Tally>();
   #unwritten: Entry[] = [];
-  #file: DiskFile | null = null;
-  #timer: Timer | null = null;
   #hasFailed = false;
   #isClosed = false;
 
@@ -61,7 +65,7 @@ export class AuditLog implements Audit {
     this.#options = options;
     this.#log = env.log.child({ component: "audit" });
     try {
-      if (path !== null) this.#file = env.disk.open(path, { create: true });
+      if (path !== null) env.disk.open(path, openOptions).close();
     } catch (error) {
       throw new ConfigError(
         `ottla.audit.log.file: ${path} cannot be opened (${(error as Error).message}); ` +
@@ -70,22 +74,21 @@ export class AuditLog implements Audit {
     }
   }
 
-  add(given: AuditEvent): void {
+  add(given: AuditEvent, isRoutine = false): void {
     if (this.#isClosed) return;
     const event = shortened(given);
-    if (event.kind === "change") {
+    if (event.kind === "change" && !isRoutine) {
       this.#write({ ...event, count: 1 });
       return;
     }
-    const tally = this.#tallies.get(event.kind) ?? { seen: new Map(), dropped: 0 };
-    this.#tallies.set(event.kind, tally);
-    this.#timer ??= this.#options.env.clock.after(intervalMs, () => this.#endInterval());
+    const tally = this.#tallies.get(event.kind) ?? this.#beginInterval(event.kind);
     const key = JSON.stringify(event);
     const earlier = tally.seen.get(key);
+    const isFull = tally.seen.size >= distinctPerKindMax;
     if (earlier !== undefined) earlier.repeats++;
-    else if (tally.seen.size >= distinctPerKindMax) tally.dropped++;
+    else if (isFull && event.kind !== "change") tally.dropped++;
     else {
-      tally.seen.set(key, { event, repeats: 0 });
+      if (!isFull) tally.seen.set(key, { event, repeats: 0 });
       this.#write({ ...event, count: 1 });
     }
   }
@@ -93,25 +96,30 @@ export class AuditLog implements Audit {
   /** Writes the repeats that were counted so far. */
   close(): void {
     if (this.#isClosed) return;
-    this.#endInterval();
+    for (const kind of this.#tallies.keys()) this.#endInterval(kind);
     this.#flush();
     this.#isClosed = true;
-    this.#closeFile();
   }
 
-  #endInterval(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
-    for (const [kind, { seen, dropped }] of this.#tallies) {
-      for (const { event, repeats } of seen.values())
-        if (repeats > 0) this.#write({ ...event, count: repeats });
-      if (dropped > 0) this.#write({ kind: "dropped", of: kind, count: dropped });
-    }
-    this.#tallies.clear();
+  #beginInterval(kind: Kind): Tally {
+    const ms = kind === "change" ? routineIntervalMs : intervalMs;
+    const timer = this.#options.env.clock.after(ms, () => this.#endInterval(kind));
+    const tally: Tally = { seen: new Map(), dropped: 0, timer };
+    this.#tallies.set(kind, tally);
+    return tally;
+  }
+
+  #endInterval(kind: Kind): void {
+    const { seen, dropped, timer } = this.#tallies.get(kind)!;
+    timer.cancel();
+    this.#tallies.delete(kind);
+    for (const { event, repeats } of seen.values())
+      if (repeats > 0) this.#write({ ...event, count: repeats });
+    if (dropped > 0) this.#write({ kind: "dropped", of: kind, count: dropped });
   }
 
   #write(entry: Entry): void {
-    if (this.#options.path === null) this.#log.info({ ...entry }, "audit");
+    if (this.#options.path === null) logAudit(this.#log, entry);
     else if (this.#unwritten.push(entry) === 1) this.#options.env.clock.endOfTurn(() => this.#flush());
   }
 
@@ -123,46 +131,31 @@ export class AuditLog implements Audit {
     const time = new Date(env.clock.wallMs()).toISOString();
     const lines = entries.map((entry) => `${JSON.stringify({ time, node, ...entry })}\n`);
     try {
-      // A failed write may have left half a line.
-      this.#append(path, Buffer.from((this.#hasFailed ? "\n" : "") + lines.join("")));
+      this.#append(path, Buffer.from(lines.join("")));
+      if (this.#hasFailed) this.#log.warn({ path }, "the audit log can be written again");
       this.#hasFailed = false;
     } catch (error) {
       if (!this.#hasFailed)
         this.#log.error({ path, error: String(error) }, "cannot write the audit log; its events follow here");
       this.#hasFailed = true;
-      this.#closeFile();
-      for (const entry of entries) this.#log.info({ ...entry }, "audit");
+      for (const entry of entries) logAudit(this.#log, entry);
     }
   }
 
   #append(path: string, bytes: Uint8Array): void {
     const { env, fileBytesMax } = this.#options;
-    this.#file ??= env.disk.open(path, { create: true });
-    if (this.#file.size() > 0 && this.#file.size() + bytes.length > fileBytesMax) {
-      this.#closeFile();
-      env.disk.rename(path, `${path}.1`);
-      this.#file = env.disk.open(path, { create: true });
-    }
-    this.#file.writeAt([bytes], this.#file.size());
-  }
-
-  #closeFile(): void {
-    const file = this.#file;
-    this.#file = null;
+    const file = env.disk.open(path, openOptions);
     try {
-      file?.close();
-    } catch (error) {
-      this.#log.warn({ error: String(error) }, "cannot close the audit log");
+      const size = file.size();
+      if (size === 0 || size + bytes.length <= fileBytesMax) {
+        // A failed write may have left half a line.
+        file.writeAt(this.#hasFailed && size > 0 ? [Buffer.from("\n"), bytes] : [bytes], size);
+        return;
+      }
+    } finally {
+      file.close();
     }
+    env.disk.rename(path, `${path}.1`);
+    this.#append(path, bytes);
   }
-}
-
-/** Names and client ids come from clients, and may have 32 KiB each. */
-function shortened(event: AuditEvent): AuditEvent {
-  let result = event;
-  for (const [field, value] of Object.entries(event)) {
-    if (typeof value === "string" && value.length > textLengthMax)
-      result = { ...result, [field]: `${value.slice(0, textLengthMax)}…` };
-  }
-  return result;
 }

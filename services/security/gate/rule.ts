@@ -99,7 +99,7 @@ export function serveAllowed<
 
 /** Gives the missing fields their defaults, at every depth. */
 export function completed<Request, Response>(
-  { api, context: { apiVersion } }: Call<Request, Response>,
+  { api, context: { apiVersion } }: Pick<Call<Request, Response>, "api" | "context">,
   response: Input<Response>,
 ): Response {
   return decodeMessage(api.response, apiVersion, encodeMessage(api.response, apiVersion, response));
