@@ -91,6 +91,11 @@ export function peerSubjectOf(socket: IncomingMessage["socket"]): string | null 
   return peerSubjects.get(socket) ?? null;
 }
 
+/** The IP address of a socket's other end, without the prefix that IPv6 sockets give to IPv4 addresses. */
+export function peerHostOf(socket: IncomingMessage["socket"]): string {
+  return (socket.remoteAddress ?? "").replace(/^::ffff:(?=\d+\.)/, "");
+}
+
 /** For processes that call each other, and use the same certificates on both ends. */
 export function serverTlsOf(
   { source, protocols, cipherSuites }: ClientTls,

@@ -11,6 +11,7 @@ import {
   type HttpListenerOptions,
   HttpRefusal,
   listenHttp,
+  peerHostOf,
   peerSubjectOf,
   readBody,
 } from "../../base/real/http-server.ts";
@@ -142,7 +143,7 @@ export function listenRegistry(options: RegistryServerOptions): Promise<HttpList
 
 function originOf({ socket, headers }: IncomingMessage, caller: HttpCaller | null): RegistryOrigin {
   return {
-    host: (socket.remoteAddress ?? "").replace(/^::ffff:(?=\d+\.)/, ""),
+    host: peerHostOf(socket),
     isEncrypted: "encrypted" in socket,
     authorization: headers.authorization,
     certificateSubject: peerSubjectOf(socket),

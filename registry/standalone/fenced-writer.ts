@@ -24,6 +24,14 @@ export interface WriteResult {
   readonly isRepeatable: boolean;
 }
 
+/** The header of a response to a request that has written records, or may have. Nodes audit by it. */
+export const changeHeader = "x-ottla-change";
+
+function asChange(response: RegistryResponse): WriteResult {
+  const headers = { ...response.headers, [changeHeader]: "true" };
+  return { response: { ...response, headers }, isRepeatable: false };
+}
+
 export function notWritten(code: number, reason: string): WriteResult {
   return { response: errorResponse(code, `Nothing was changed, because ${reason}.`), isRepeatable: true };
 }
@@ -93,12 +101,12 @@ export class FencedWriter {
       await this.#inTime(transaction.commit());
       // Lets this node's next read see the change. It is committed, whether or not that succeeds.
       await this.#topic.readUpTo(deliveries.at(-1)!.offset + 1).catch(() => {});
-      return { response: decision.response, isRepeatable: false };
+      return asChange(decision.response);
     } catch (error) {
       const reason = await this.#failed(error);
       if (!mayBeCommitted) return notWritten(errorCodes.storage, reason);
       const message = `The change may or may not have been stored, because ${reason}. Repeat the request.`;
-      return { response: errorResponse(errorCodes.storage, message), isRepeatable: false };
+      return asChange(errorResponse(errorCodes.storage, message));
     }
   }
 

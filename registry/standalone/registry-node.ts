@@ -19,7 +19,7 @@ const retryMs = 200;
 /** A node responds with these before it has looked at a write. */
 const notTheWriter = [errorCodes.noLeader, errorCodes.behind];
 /** The core ignores parameters that it does not know. */
-const forwardedMark = "ottlaForwarded";
+export const forwardedMark = "ottlaForwarded";
 
 /** Sends a request to another node, with the credentials of its caller. Rejects if no response arrives. */
 export type Forward = (url: string, request: RegistryRequest) => Promise<RegistryResponse>;

@@ -1,14 +1,19 @@
 // adapter: serves a standalone registry over HTTP, and forwards writes to the node that was chosen for them.
+import { httpPrincipal, logAudit } from "../../base/audit-line.ts";
+import type { Log } from "../../base/ports/log.ts";
 import type { ClientTls, ServerTls } from "../../base/ports/tls.ts";
 import { fetchWith } from "../../base/real/http-client.ts";
 import type { HttpLogins } from "../../base/real/http-logins.ts";
 import { serverTlsOf } from "../../base/real/http-server.ts";
 import { RefusalLog } from "../../base/refusal-log.ts";
 import { asError, type ConnectionConfig } from "../../client/core.ts";
+import { describeChange, registryApi } from "../core/changes.ts";
+import type { RegistryRequest, RegistryResponse } from "../core/exchange.ts";
 import { errorCodes, errorResponse, mediaTypes } from "../core/responses.ts";
 import { classify } from "../core/routes.ts";
 import { listenRegistry, type RegistryHandler, type RegistryOrigin } from "../http/registry-server.ts";
-import { type Forward, RegistryNode, type RegistryNodeDeps } from "./registry-node.ts";
+import { changeHeader } from "./fenced-writer.ts";
+import { type Forward, forwardedMark, RegistryNode, type RegistryNodeDeps } from "./registry-node.ts";
 
 export interface StandaloneOptions {
   readonly env: RegistryNodeDeps["env"];
@@ -67,8 +72,29 @@ function forwarder(
       signal: signal(),
     });
     const type = response.headers.get("content-type") ?? mediaTypes[0]!;
-    return { status: response.status, headers: { "content-type": type }, body: await response.text() };
+    const mark = response.headers.has(changeHeader) && { [changeHeader]: "true" };
+    return {
+      status: response.status,
+      headers: { "content-type": type, ...mark },
+      body: await response.text(),
+    };
   };
+}
+
+/**
+ * Both the node that is asked and the writer record a change. Only the first knows the caller's address, but
+ * the writer cannot tell a forwarded request from one that claims to be.
+ */
+function audit(log: Log, origin: RegistryOrigin, request: RegistryRequest, response: RegistryResponse): void {
+  if (response.headers[changeHeader] === undefined) return;
+  logAudit(log.child({ component: "audit" }), {
+    kind: "change",
+    principal: httpPrincipal(origin.caller?.name ?? origin.certificateSubject),
+    host: origin.host,
+    api: registryApi,
+    ...describeChange(request, response.status === 200 ? response : null),
+    ...(new URLSearchParams(request.query).has(forwardedMark) && { forwarded: true }),
+  });
 }
 
 /** Resolves when the node has read the topic and knows the writer. Until then it responds with 503. */
@@ -86,7 +112,9 @@ export async function serveRegistry(options: StandaloneOptions): Promise<Standal
         return errorResponse(40301, `${origin.caller.name} may only read this registry.`, request);
       }
       if (node === null) return errorResponse(errorCodes.behind, "This node is starting.", request);
-      return await node.handle(request, forwarder(tls, origin, signal));
+      const response = await node.handle(request, forwarder(tls, origin, signal));
+      audit(env.log, origin, request, response);
+      return response;
     };
   const listener = await listenRegistry({
     host,

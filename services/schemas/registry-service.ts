@@ -10,6 +10,7 @@ import { BrokerError } from "../../proto/errors.ts";
 import { generationOf, perGeneration } from "../../proto/peer/generations.ts";
 import type { SchemaWriteRequest } from "../../proto/peer/peer-api.ts";
 import { referredSubjects } from "../../registry/core/bodies.ts";
+import { registryApi as api, describeChange } from "../../registry/core/changes.ts";
 import type { RegistryRequest, RegistryResponse } from "../../registry/core/exchange.ts";
 import { errorCodes, errorResponse } from "../../registry/core/responses.ts";
 import { classify, readCall } from "../../registry/core/routes.ts";
@@ -24,7 +25,7 @@ import type { RegistryCaller, SchemaDeps } from "./schema-deps.ts";
 import { SchemaLeader } from "./schema-leader.ts";
 import { retryMs, SchemaView } from "./schema-view.ts";
 import { callLeader, createSchemasTopic, leaderOf, usableTopic } from "./schemas-topic.ts";
-import { registryApi as api, type RegistryAcls, SubjectRights } from "./subject-rights.ts";
+import { type RegistryAcls, SubjectRights } from "./subject-rights.ts";
 import type { PartRule } from "./validation-rules.ts";
 
 /** Long enough for most changes of leader, and shorter than the timeouts of clients. */
@@ -137,10 +138,11 @@ export class RegistryService {
     if (records.length === 0) return response;
     // The leader has to do the same work again.
     const decidingMs = this.#deps.env.clock.monotonicMs() - caughtUpMs;
-    const written = await this.#forward(request, deadlineMs + decidingMs);
+    const written = await this.#forward(request, deadlineMs + decidingMs, (outcome) => {
+      const change = describeChange(request, outcome);
+      this.#deps.audit.add({ kind: "change", listener: registryListenerName, ...caller, api, ...change });
+    });
     if (written.status !== 200) return written;
-    const what = `${request.method} ${request.path.slice(0, 1_000)}`;
-    this.#deps.audit.add({ kind: "change", listener: registryListenerName, ...caller, api, what });
     // So that this broker stops serving from memory what it has just deleted.
     const applied = view.catchUpOnce().catch(() => {});
     await withTimeout(this.#deps.env.clock, forwardMarginMs, applied);
@@ -157,7 +159,12 @@ export class RegistryService {
     return new SubjectRights(this.#acls, caller, readCall(request));
   }
 
-  async #forward(request: RegistryRequest, deadlineMs: number): Promise<RegistryResponse> {
+  /** `record` gets the response to a change, or null if the change may have been stored. */
+  async #forward(
+    request: RegistryRequest,
+    deadlineMs: number,
+    record: (outcome: RegistryResponse | null) => void,
+  ): Promise<RegistryResponse> {
     const { env, metadata, config, connect } = this.#deps;
     const { method, path, query, body, headers } = request;
     const leftMs = (): number => Math.max(0, Math.ceil(deadlineMs - env.clock.monotonicMs()));
@@ -175,16 +182,16 @@ export class RegistryService {
             ? this.leader.write(write)
             : connect(leader).writeSchemas(write, { timeoutMs: write.timeoutMs + forwardMarginMs }),
         );
-        return {
-          status: response.status,
-          headers: { "content-type": response.contentType },
-          body: response.body,
-        };
+        const { status, contentType, body: text } = response;
+        const result = { status, headers: { "content-type": contentType }, body: text };
+        if (status === 200 || mayBeWritten) record(status === 200 ? result : null);
+        return result;
       } catch (error) {
         const { errorName, message } = expectedError(error);
         mayBeWritten ||= isSent && (errorName === "REQUEST_TIMED_OUT" || errorName === "NETWORK_EXCEPTION");
         // Only a registration gives the same response twice. A repeated DELETE could remove a second version.
         if (leftMs() <= retryMs || errorName === "INVALID_CONFIG" || (mayBeWritten && method !== "POST")) {
+          if (mayBeWritten) record(null);
           const outcome = mayBeWritten ? "the change may still take effect" : "nothing was changed";
           throw new BrokerError(errorName, `${message}; ${outcome}`);
         }

@@ -1,6 +1,7 @@
 // shell: what the cluster's ACLs let the sender of one request do in the registry. A subject is treated as
 // the topic of its name without "-key" or "-value". What affects all subjects belongs to the cluster.
 import { type AclOperation, clusterResourceName } from "../../proto/security/acl.ts";
+import { registryApi } from "../../registry/core/changes.ts";
 import { flag } from "../../registry/core/route-context.ts";
 import type { Route, RoutedCall } from "../../registry/core/routes.ts";
 import { SharedMap } from "../../registry/core/shared-map.ts";
@@ -77,8 +78,6 @@ const topicOf = (subject: string): string => originOf(subject).replace(/(?<=.)-(
 const contextsOf = (subjects: RegistryState["subjects"]): Set<string> =>
   new Set(subjects.entries().map(([subject]) => contextOf(subject))).add(defaultContext);
 
-/** In the audit log and the metric of denials. */
-export const registryApi = "SchemaRegistry";
 /** Characters of all alternatives in one audit event. */
 const alternativesLengthMax = 2_000;
 
