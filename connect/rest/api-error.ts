@@ -13,6 +13,8 @@ export interface ApiRequest {
   readonly ifMatch?: string | undefined;
   /** True if the caller has logged in, and may not make changes. */
   readonly isReader?: boolean;
+  /** For the audit log. `host` is an IP address. */
+  readonly sender?: { readonly principal: string; readonly host: string } | undefined;
 }
 
 export interface ApiResponse {

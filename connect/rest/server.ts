@@ -4,6 +4,7 @@ import { isUtf8 } from "node:buffer";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { Hono } from "hono";
+import { httpPrincipal } from "../../base/audit-line.ts";
 import type { ClientTls } from "../../base/ports/tls.ts";
 import { fetchWith } from "../../base/real/http-client.ts";
 import {
@@ -12,6 +13,8 @@ import {
   HttpRefusal,
   type HttpSecurity,
   listenHttp,
+  peerHostOf,
+  peerSubjectOf,
   readBody,
 } from "../../base/real/http-server.ts";
 import type { WorkerSettings } from "../config/worker-settings.ts";
@@ -23,6 +26,7 @@ const bodyBytesMax = 4 * 1024 * 1024;
 const forwardMs = 90_000;
 
 type ListenerSettings = Pick<WorkerSettings, "listen" | "advertised" | "allowedHosts">;
+type Callers = WeakMap<IncomingMessage, Pick<ApiRequest, "isReader" | "sender">>;
 type App = Hono<{ Bindings: HttpBindings }>;
 
 async function readJson(incoming: IncomingMessage): Promise<unknown> {
@@ -69,7 +73,7 @@ function errorResponse(error: unknown, url: string): Response {
   return responseOf({ status, body: { error_code: status, message } }, url);
 }
 
-function createApp(routes: Routes, ofReaders: WeakSet<IncomingMessage>): App {
+function createApp(routes: Routes, callers: Callers): App {
   const app: App = new Hono({ strict: false });
   for (const [route, handler] of Object.entries(routes)) {
     const [method = "", path = ""] = route.split(" ");
@@ -83,7 +87,7 @@ function createApp(routes: Routes, ofReaders: WeakSet<IncomingMessage>): App {
         body: method === "GET" ? undefined : await readJson(env.incoming),
         authorization: req.header("authorization") ?? req.header("x-connect-authorization") ?? null,
         ifMatch: req.header("if-match"),
-        isReader: ofReaders.has(env.incoming),
+        ...callers.get(env.incoming),
       };
       return responseOf(await handler(request), req.url);
     });
@@ -101,8 +105,8 @@ export interface RestServer extends HttpListener {
 /** Rejects if the address is in use. Port 0 picks a free one. */
 export async function listen(settings: ListenerSettings, security: HttpSecurity = {}): Promise<RestServer> {
   const { host, port } = settings.listen;
-  const ofReaders = new WeakSet<IncomingMessage>();
-  let app = createApp({}, ofReaders);
+  const callers: Callers = new WeakMap();
+  let app = createApp({}, callers);
   const route = getRequestListener((request, env) => app.fetch(request, env as HttpBindings));
   const listener = await listenHttp({
     ...security,
@@ -113,7 +117,9 @@ export async function listen(settings: ListenerSettings, security: HttpSecurity 
     bodyBytesMax,
     openPaths: ["/health"],
     handle: (request, response, caller) => {
-      if (caller?.mayWrite === false) ofReaders.add(request);
+      const principal = httpPrincipal(caller?.name ?? peerSubjectOf(request.socket));
+      const sender = { principal, host: peerHostOf(request.socket) };
+      callers.set(request, { isReader: caller?.mayWrite === false, sender });
       return route(request, response);
     },
     refuse,
@@ -121,7 +127,7 @@ export async function listen(settings: ListenerSettings, security: HttpSecurity 
   return {
     ...listener,
     serve: (routes) => {
-      app = createApp(routes, ofReaders);
+      app = createApp(routes, callers);
     },
   };
 }

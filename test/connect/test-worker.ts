@@ -2,6 +2,7 @@
 import { expect } from "vitest";
 import { realClientEnv } from "../../base/real/client-env.ts";
 import type { Connector } from "../../connect/connector.ts";
+import { logThrough } from "../../connect/runtime/log-lines.ts";
 import type { StoredFlag } from "../../connect/state/flag-table.ts";
 import { ConnectWorker, type WorkerConnectionOptions } from "../../connect/worker.ts";
 import type { Cluster } from "../../testing/index.ts";
@@ -32,12 +33,15 @@ export class TestWorker implements AsyncDisposable {
     connection: WorkerConnectionOptions = {},
   ): Promise<TestWorker> {
     const common = { "bootstrap.servers": bootstrap, listeners: "http://127.0.0.1:0" };
+    const env = realClientEnv({ logLevel: "error" });
+    // Unlike the real log, this one applies its level to audit events too.
+    const log = logThrough((level, fields, message) => env.log[level](fields, message));
     const worker = await ConnectWorker.start({
       settings: { ...common, "offset.storage.partitions": 1, "offset.flush.interval.ms": 50, ...settings },
       connection,
       tasks: "here",
       connectors,
-      env: realClientEnv({ logLevel: "error" }),
+      env: { ...env, log },
     });
     return new TestWorker(worker);
   }
