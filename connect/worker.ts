@@ -23,6 +23,7 @@ import { exposureWarnings, loadRestSecurity, type RestSecurity } from "./real/re
 import { ThreadHost } from "./real/thread-host.ts";
 import { loadWorkerContext } from "./real/worker-context.ts";
 import type { ApiRequest, Routes } from "./rest/api-error.ts";
+import { audited } from "./rest/audit.ts";
 import { routesOf } from "./rest/routes.ts";
 import { listen, type RestServer, sendRequest } from "./rest/server.ts";
 import { Herder } from "./runtime/herder.ts";
@@ -154,7 +155,10 @@ export class ConnectWorker implements AsyncDisposable {
     const { masksSecrets } = settings.rest;
     const send = (url: string, request: ApiRequest) => sendRequest(url, request, security.forwardTls);
     const api = { herder, context, clock: env.clock, send, isStandalone: settings.groupId === null, scheme };
-    const routes = routesOf({ ...api, policy, masksSecrets, version, lines, setLogLevel }, env.metrics);
+    const routes = audited(
+      routesOf({ ...api, policy, masksSecrets, version, lines, setLogLevel }, env.metrics),
+      given.log.child({ component: "audit" }),
+    );
     try {
       const ofExposure = server.isLocal ? [] : exposureWarnings(settings);
       const warnings = [...settings.warnings.values(), ...converterWarnings(context), ...ofExposure];
@@ -186,6 +190,7 @@ export class ConnectWorker implements AsyncDisposable {
       params: { name },
       query: new URLSearchParams(),
       authorization,
+      sender: { principal: `Worker:${new URL(this.url).host}`, host: "127.0.0.1" },
     });
     if (status === 401 && authorization === null) {
       const problem = `this worker has no login with which to send the connector ${name} to its leader`;
