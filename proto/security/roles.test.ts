@@ -13,12 +13,31 @@ it.each([
   ["consumer:orders", ["read group:bob", "read topic:orders"]],
   [
     "consumer:a,group=g,failure-topics",
-    ["read group:g", "read topic:a", "read,write,create topic:a-dlq", "read,write,create topic:a-retry-*"],
+    [
+      "read group:g",
+      "describe topic:_ottla_redrives",
+      "read,write,create topic:_ottla_redrives-g",
+      "read topic:a",
+      "read,write,create topic:a-dlq",
+      "read,write,create,describe-configs topic:a-retry-*",
+      "write transactional-id:ottla-redrive-g",
+    ],
+  ],
+  [
+    "worker:q*,group=a.b_*,redrive",
+    [
+      "describe group:*",
+      "read,describe-configs,alter-configs group:a.b_*",
+      "describe topic:_ottla_redrives",
+      "read,write,create topic:_ottla_redrives-a_2eb_5f*",
+      "read,write,create,describe-configs topic:q*",
+      "write transactional-id:ottla-redrive-a.b_*",
+    ],
   ],
   [
     "streams-app:shop,in=a,in=logs-*,out=b",
     [
-      "read group:shop",
+      "read,delete group:shop",
       "describe group:shop-*",
       "read,describe-configs topic:a",
       "write,create,describe-configs topic:a-dlq",
@@ -67,6 +86,8 @@ it.each([
   ["consumer:a,group=", "group needs a value"],
   ["producer:a*b", '"a*b" matches no topic'],
   ["consumer:a*,failure-topics", "needs whole topic names"],
+  ["worker:*", "use a longer prefix"],
+  ["worker:_ottla*", "use a longer prefix"],
   ["streams-app:*", "cannot be a pattern"],
 ])("refuses %s", (role, message) => {
   expect(() => roleAcls("User:bob", role)).toThrow(message);

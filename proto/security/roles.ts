@@ -15,6 +15,7 @@ import {
   unknownWord,
 } from "./acl-text.ts";
 import { connectAdvice, overlapsWith } from "./overlaps.ts";
+import { redriveTopicOf, redriveTransactionalId, sharedRedriveTopic } from "./redrive-names.ts";
 
 export interface Role {
   readonly text: string;
@@ -63,25 +64,48 @@ function consumerGrants(role: Role, principal: string): Grant[] {
   const groups = valuesOf(role, "group", user === undefined ? [] : [user]);
   if (groups.length === 0) throw problemIn(role, `add group=NAME, because ${principal} is not a group name`);
   const isWorker = role.name === "worker";
-  const failing = isWorker || role.options.has("failure-topics") ? topics : [];
-  if (failing.some(isPattern)) {
-    const what = isWorker ? "a worker" : "failure-topics";
-    throw problemIn(role, `${what} needs whole topic names; a prefix would make the topics writable`);
+  const resent = role.options.has("redrive") ? topics : [];
+  const failing = isWorker || resent.length > 0 || role.options.has("failure-topics") ? topics : [];
+  if (!isWorker && resent.length === 0 && failing.some(isPattern)) {
+    const problem = "failure-topics needs whole topic names; a prefix would make the topics writable";
+    throw problemIn(role, `${problem}. Add redrive to accept that`);
   }
-  const failureTopics = failing.flatMap((topic) => [`${topic}-retry-*`, `${topic}-dlq`]);
+  const wide = failing.find((name) => isPattern(name) && redriveTopicOf("").startsWith(name.slice(0, -1)));
+  if (wide !== undefined)
+    throw problemIn(role, `${wide} would make other teams' topics writable; use a longer prefix`);
+  // An ACL cannot match the end of a name, so the failure topics of a prefix are the prefix itself.
+  const withSuffix = (suffix: string): string[] =>
+    failing.map((topic) => (isPattern(topic) ? topic : topic + suffix));
   return [
     ...on("TOPIC", topics, "READ"),
     ...on("GROUP", groups, "READ"),
     ...on("GROUP", isWorker ? groups : [], "DESCRIBE_CONFIGS", "ALTER_CONFIGS"),
-    ...on("TOPIC", failureTopics, "CREATE", "WRITE", "READ"),
+    ...on("TOPIC", withSuffix("-retry-*"), "CREATE", "WRITE", "READ", "DESCRIBE_CONFIGS"),
+    ...on("TOPIC", withSuffix("-dlq"), "CREATE", "WRITE", "READ"),
     // A new dead-letter topic gets its queue's retention, unless its own default is longer.
-    ...on("TOPIC", isWorker ? topics.flatMap((one) => [one, `${one}-dlq`]) : [], "DESCRIBE_CONFIGS"),
+    ...on("TOPIC", isWorker ? [...topics, ...withSuffix("-dlq")] : [], "DESCRIBE_CONFIGS"),
+    ...(failing.length > 0 ? progressGrants(groups) : []),
+    // A redrive to the original topic first checks whether that is compacted, and who else reads it.
+    ...on("TOPIC", resent, "WRITE", "DESCRIBE_CONFIGS"),
+    ...on("GROUP", resent.length > 0 ? ["*"] : [], "DESCRIBE"),
+  ];
+}
+
+/** The topic of release 0.5 holds every group's progress, so a team only learns whether it exists. */
+function progressGrants(groups: readonly string[]): Grant[] {
+  const namesBy = (nameOf: (group: string) => string): string[] =>
+    groups.map((group) => (isPattern(group) ? `${nameOf(group.slice(0, -1))}*` : nameOf(group)));
+  return [
+    ...on("TOPIC", namesBy(redriveTopicOf), "CREATE", "WRITE", "READ"),
+    ...on("TOPIC", [sharedRedriveTopic], "DESCRIBE"),
+    ...on("TRANSACTIONAL_ID", namesBy(redriveTransactionalId), "WRITE"),
   ];
 }
 
 /**
  * Streams reads the settings of its topics to check records before it sends them. It also looks at groups
- * such as "shop-v2", to make sure that it does not take over another application's topics.
+ * such as "shop-v2", to make sure that it does not take over another application's topics. A reset
+ * deletes its group.
  */
 function streamsGrants(role: Role): Grant[] {
   const inputs = valuesOf(role, "in");
@@ -91,7 +115,7 @@ function streamsGrants(role: Role): Grant[] {
     ...on("TOPIC", valuesOf(role, "out"), "WRITE", "DESCRIBE_CONFIGS"),
     ...on("TOPIC", deadLetters, "CREATE", "WRITE", "DESCRIBE_CONFIGS"),
     ...on("TOPIC", [`${role.subject}-*`], "ALL"),
-    ...on("GROUP", [role.subject], "READ"),
+    ...on("GROUP", [role.subject], "READ", "DELETE"),
     ...on("GROUP", [`${role.subject}-*`], "DESCRIBE"),
     ...on("TRANSACTIONAL_ID", [`${role.subject}-*`], "WRITE"),
   ];
@@ -123,18 +147,19 @@ const roleKinds = {
     grants: producerGrants,
   },
   consumer: {
-    usage: "consumer:TOPIC[,topic=TOPIC][,group=GROUP][,failure-topics]",
+    usage: "consumer:TOPIC[,topic=TOPIC][,group=GROUP][,failure-topics][,redrive]",
     about: "reads topics in a group, by default the one named like the user",
     hasSubject: true,
     options: ["topic", "group"],
-    flags: ["failure-topics"],
+    flags: ["failure-topics", "redrive"],
     grants: consumerGrants,
   },
   worker: {
-    usage: "worker:TOPIC[,topic=TOPIC][,group=GROUP]",
+    usage: "worker:TOPIC[,topic=TOPIC][,group=GROUP][,redrive]",
     about: "runs jobs in a share group, with its settings, retry topics and dead letters",
     hasSubject: true,
     options: ["topic", "group"],
+    flags: ["redrive"],
     grants: consumerGrants,
   },
   "streams-app": {
@@ -273,6 +298,11 @@ function overlapWarnings(principal: string, role: Role, acls: readonly Acl[]): s
 /** Where a role gives more or less than its name suggests. The prefix "shop-" also covers "shop-v2". */
 export function roleWarnings(principal: string, role: Role, { acls, topics }: AclContext): string[] {
   const warnings = overlapWarnings(principal, role, acls);
+  if (role.name === "worker" && !role.options.has("redrive"))
+    for (const name of [role.subject, ...valuesOf(role, "topic")].filter(isPattern))
+      warnings.push(
+        `${principal} may create and write to every topic in ${name}, not only its failure topics`,
+      );
   if (role.name !== "streams-app") return warnings;
   const prefix = `${role.subject}-`;
   const own = patternOf("TOPIC", `${prefix}*`);

@@ -103,7 +103,8 @@ test("errors need READ on the letters, and sending needs the ACLs of the command
   await grant("topic:emails-dlq", "READ");
   await using reader = await testConsole({ connection });
   expect((await list(reader)).newest).toHaveLength(2);
-  expect(await plan(reader)).toMatchObject({ warnings: [expect.stringContaining("cannot check whether")] });
+  // These letters have no keys, so the hidden settings of the topic do not matter.
+  expect(await plan(reader)).toMatchObject({ objections: [], warnings: [] });
   expect(await send(reader)).toMatchObject({ kind: "denied" });
   await grant("topic:_ottla_redrives", "CREATE", "READ", "WRITE");
   await grant("transactional-id:ottla-redrive-mailers", "WRITE");

@@ -73,6 +73,20 @@ export class CommandsFixture {
     return this.connectionAs(name, (JSON.parse(out) as { password: string }).password);
   }
 
+  /** Adds a user with roles, and with rights such as "describe group:*". Returns its `run` and its login. */
+  async addTeam(name: string, ...rules: string[]) {
+    const login = await this.addUser(name, ...rules.filter((rule) => !rule.includes(" ")));
+    for (const rule of rules.filter((one) => one.includes(" "))) await this.out(`acl add ${name} ${rule}`);
+    const own = { name, password: login.sasl.password, mechanism: "SCRAM-SHA-256" } as const;
+    const file = this.write(`${name}.properties`, clientProperties(this.cluster.connection, own));
+    return {
+      login,
+      file,
+      run: (line: string, ...words: string[]) => this.run(line, ...words, "--command-config", file),
+      out: (line: string, ...words: string[]) => this.out(line, ...words, "--command-config", file),
+    };
+  }
+
   /** What the broker has denied the user, or would have. */
   denials(name: string): string[] {
     const accesses = readFileSync(this.auditLog, "utf8").split("\n").map(accessInLine);

@@ -16,6 +16,3 @@ export const sampleStore = "delays-by-minute";
 
 /** The topic to which the canary of `ottla watch` and of the console writes. */
 export const canaryTopic = "__ottla_canary";
-
-/** Where `ottla group redrive` keeps its progress. Mirrors would leave out a name with two underscores. */
-export const redriveTopic = "_ottla_redrives";

@@ -38,8 +38,11 @@ export function addGroupRedriveCommand(group: Command): void {
       repeated,
     )
     .option("--to <topic>", "send them here, such as to a retry topic, where other groups skip them")
-    .option("--limit <n>", "send at most this many from each dead-letter topic", wholeNumber(1))
-    .option("--force", "send them even if other groups get them too, or the topic is compacted")
+    .option("--limit <n>", "send at most this many from each dead-letter topic", wholeNumber(0))
+    .option(
+      "--force",
+      "send them even if other groups get them too, the topic is compacted, or that cannot be checked",
+    )
     .action(adminAction(sendBack));
 }
 

@@ -1,27 +1,27 @@
 // shell: finds the dead letters of a group that have not been sent back. redrive.ts sends them.
-//
-// Each group has a bookmark in each partition of a dead-letter topic. Bookmarks live in a compacted topic,
-// because committed offsets expire after a week, and every letter that is kept longer would then run again.
 import { messageOf } from "../../../base/message-of.ts";
-import type { ClientEnv } from "../../../base/ports/env.ts";
 import { withTimeout } from "../../../base/with-timeout.ts";
-import type { AdminClient } from "../../../client/admin/admin.ts";
-import { hasClientCode, isRetriable } from "../../../client/errors.ts";
-import type { ConnectionConfig } from "../../../client/options/connection-options.ts";
+import { hasBrokerCode, isRetriable } from "../../../client/errors.ts";
 import { batchBytesOf } from "../../../client/run/failure-headers.ts";
 import { defaultDeadLetterTopic } from "../../../client/run/failure-policy.ts";
 import type { TopicPartition } from "../../../client/topic-partition.ts";
-import { readTable } from "../../../client/topics/topic-table.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
-import { redriveTopic } from "../tool-topics.ts";
+import {
+  type Bookmark,
+  bookmarkKey,
+  type ClusterAccess,
+  checkReadable,
+  doubtAbout,
+  entriesOf,
+  merged,
+  noBookmark,
+  type Progress,
+  readProgress,
+} from "./bookmarks.ts";
 import { type Letter, letterOf } from "./letter.ts";
 import { LogReader, type Stretch } from "./log-reader.ts";
 
-export interface ClusterAccess {
-  readonly env: ClientEnv;
-  readonly connection: ConnectionConfig;
-  readonly admin: AdminClient;
-}
+export type { ClusterAccess };
 
 export interface LetterOwner {
   readonly groupId: string;
@@ -30,20 +30,12 @@ export interface LetterOwner {
   readonly topics: readonly string[];
 }
 
-/** Stored as JSON. All letters up to `offset` have been sent back, except for the listed ones. */
-export interface Bookmark {
-  readonly offset: number;
-  /** Of the record at `offset`. It identifies the log and, unlike a topic id, survives a mirror. */
-  readonly timestamp: number;
-  readonly refused: readonly number[];
-  /** Letters that were being sent, and may have arrived. */
-  readonly inDoubt: readonly number[];
-}
-
 export interface Unread extends Stretch {
   readonly bookmark: Bookmark;
   /** The stored bookmark is from a log that was deleted or has lost its end. */
   readonly isReplaced: boolean;
+  /** The two topics with bookmarks disagree. */
+  readonly isMerged: boolean;
 }
 
 export interface LetterCount {
@@ -58,21 +50,17 @@ export interface LetterCount {
 /** `place` is the letter's own partition. */
 type OnLetter = (letter: Letter, place: TopicPartition) => void;
 
-const noBookmark: Bookmark = { offset: -1, timestamp: -1, refused: [], inDoubt: [] };
 /** The count comes with a group's lag, which is needed most while partitions have no leader. */
 const countingMsMax = 3_000;
 const countedBytesMax = 16 * 1024 * 1024;
 /** The end of each partition is read first, so that a partial count includes the newest letters. */
 const tailOffsets = 200;
 
-export const bookmarkKey = (groupId: string, { topic, partition }: TopicPartition): string =>
-  `${topic} ${partition} ${groupId}`;
-
 export class Backlog implements Disposable {
   readonly #access: ClusterAccess;
   readonly #owner: LetterOwner;
   readonly #reader: LogReader;
-  #bookmarks: Promise<Map<string, string>> | null = null;
+  #progress: Promise<Progress> | null = null;
 
   constructor(access: ClusterAccess, owner: LetterOwner) {
     this.#access = access;
@@ -85,14 +73,14 @@ export class Backlog implements Disposable {
     this.#reader.close();
   }
 
-  /** Rejects if they are denied: letters would otherwise pass for unsent. */
-  #readBookmarks(): Promise<Map<string, string>> {
-    const { env, connection, admin } = this.#access;
-    this.#bookmarks ??= admin.describeTopics([redriveTopic]).then(
-      () => readTable({ env, connection, topic: redriveTopic, consumer: { isolation: "readCommitted" } }),
-      (error) => (hasClientCode(error, "UNKNOWN_TOPIC") ? new Map() : Promise.reject(error)),
-    );
-    return this.#bookmarks;
+  progress(): Promise<Progress> {
+    this.#progress ??= readProgress(this.#access, this.#owner.groupId);
+    return this.#progress;
+  }
+
+  /** Null unless letters may pass for unsent although they are not. */
+  async doubt(): Promise<string | null> {
+    return await doubtAbout(this.#access, this.#owner.groupId, await this.progress());
   }
 
   /** The default dead-letter topics, the one in the group's settings, and those of earlier redrives. */
@@ -108,38 +96,46 @@ export class Backlog implements Disposable {
     const [settings] = isShare
       ? await admin.describeConfigs([{ type: "group", name: groupId }]).catch(unlessDenied)
       : [];
-    names.add(
-      settings?.configs.find(({ name }) => name === "errors.deadletterqueue.topic.name")?.value ?? "",
-    );
-    for (const [key] of existing.includes(redriveTopic)
-      ? await this.#readBookmarks().catch(unlessDenied)
-      : []) {
-      const [topic, , ...owner] = key.split(" ");
-      if (owner.join(" ") === groupId) names.add(topic!);
-    }
+    const configured = settings?.configs.find(
+      ({ name }) => name === "errors.deadletterqueue.topic.name",
+    )?.value;
+    if (configured) names.add(configured);
+    // The list leaves out a topic that is denied, and its letters must not pass for none.
+    if (configured && !existing.includes(configured))
+      await admin.describeTopics([configured]).catch((error) => {
+        if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) existing.push(configured);
+      });
+    const { own, shared } = await this.progress();
+    for (const [key] of [...entriesOf(own), ...entriesOf(shared)]) names.add(key.split(" ")[0]!);
     return existing.filter((name) => names.has(name));
   }
 
   /** What each partition has now. Letters that arrive later are left out, so that a redrive ends. */
   async unread(topic: string): Promise<Unread[]> {
     const { admin } = this.#access;
-    const bookmarks = await this.#readBookmarks();
+    const { groupId } = this.#owner;
+    const progress = await this.progress();
+    await checkReadable(this.#access, groupId, progress);
     const starts = await admin.listOffsets({ topic, at: "earliest" });
     const ends = await admin.listOffsets({ topic, at: "latest", isolation: "readCommitted" });
     const found: Unread[] = [];
     for (const [at, { partition, offset: first }] of starts.entries()) {
       const end = ends[at]!.offset;
-      const text = bookmarks.get(bookmarkKey(this.#owner.groupId, { topic, partition }));
-      const stored: Bookmark = text === undefined ? noBookmark : JSON.parse(text);
-      const marked =
-        stored.offset < first ? null : await this.#reader.at({ topic, partition, offset: stored.offset });
-      const isReplaced = stored.offset >= end || (marked !== null && marked.timestamp !== stored.timestamp);
+      const key = bookmarkKey(groupId, { topic, partition });
+      const texts = new Set([progress.own, progress.shared].flatMap((one) => entriesOf(one).get(key) ?? []));
+      const [stored = noBookmark, other] = [...texts].map((text): Bookmark => JSON.parse(text));
+      const recordAt = async ({ offset }: Bookmark): Promise<ReadRecord | null> =>
+        offset < first || offset >= end ? null : await this.#reader.at({ topic, partition, offset });
+      const marked = await recordAt(stored);
+      const isStale = stored.offset >= end || (marked !== null && marked.timestamp !== stored.timestamp);
+      // The second bookmark may be left over from an earlier log, so it has to prove that it is not.
+      const isMerged = other !== undefined && (await recordAt(other))?.timestamp === other.timestamp;
+      const valid = isStale ? noBookmark : stored;
+      const latest = isMerged ? merged(valid, other) : valid;
       const kept = (offsets: readonly number[]): number[] => offsets.filter((offset) => offset >= first);
-      const bookmark = isReplaced
-        ? noBookmark
-        : { ...stored, refused: kept(stored.refused), inDoubt: kept(stored.inDoubt) };
+      const bookmark = { ...latest, refused: kept(latest.refused), inDoubt: kept(latest.inDoubt) };
       const start = Math.max(first, Math.min(bookmark.offset + 1, ...bookmark.refused, ...bookmark.inDoubt));
-      found.push({ topic, partition, start, end, bookmark, isReplaced });
+      found.push({ topic, partition, start, end, bookmark, isReplaced: isStale && !isMerged, isMerged });
     }
     return found;
   }
@@ -163,10 +159,12 @@ export class Backlog implements Disposable {
     let bytes = 0;
     try {
       const all = await this.unread(topic);
+      const doubt = await this.doubt();
       const tails = all.map((one) => ({ ...one, start: Math.max(one.start, one.end - tailOffsets) }));
       for (const unread of [...tails, ...all.map((one, at) => ({ ...one, end: tails[at]!.start }))])
         for await (const [record, letter] of this.read(unread)) {
           if (letter !== null) {
+            if (doubt !== null) throw new Error(doubt);
             count++;
             onLetter?.(letter, unread);
           }

@@ -6,6 +6,7 @@ import { deadLetter, retryTopics } from "../../../client/run/failure-policy.ts";
 import { commit, create, read, replicasOf } from "../../../test/mirror/two-clusters.ts";
 import { VirtualBrokers } from "../../../test/support/virtual-brokers.ts";
 import { countDeadLetters } from "./backlog.ts";
+import { merged } from "./bookmarks.ts";
 import { type RedriveOptions, redrive } from "./redrive.ts";
 
 /** Group g reads topic t. */
@@ -180,4 +181,11 @@ it("stops counting when the cluster does not answer", async () => {
   const { cluster, count } = await setUp();
   cluster.world.fabric.isolate("n1");
   await expect(count()).rejects.toThrow("it takes more than 3 s");
+});
+
+it("counts a letter as sent back if either of two bookmarks does", () => {
+  const earlier = { offset: 5, timestamp: 50, refused: [1, 2], inDoubt: [4] };
+  const later = { offset: 9, timestamp: 90, refused: [2, 3, 7], inDoubt: [9] };
+  const expected = { offset: 9, timestamp: 90, refused: [2, 7], inDoubt: [9] };
+  expect([merged(earlier, later), merged(later, earlier)]).toEqual([expected, expected]);
 });

@@ -6,10 +6,11 @@ import { listGroups } from "../../../client/admin/group-calls.ts";
 import { hasBrokerCode } from "../../../client/errors.ts";
 import { retryHeaders } from "../../../client/run/failure-headers.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
+import { grantCommand, type Right, rightToListGroups } from "../access/visibility.ts";
 import { someOf } from "../mirror/ends.ts";
-import { topicsOf } from "../survey/lags.ts";
-import { surveyGroups } from "../survey/survey.ts";
-import { Backlog, type ClusterAccess, type LetterOwner, type Unread } from "./backlog.ts";
+import { topicsOfGroups } from "../survey/group-topics.ts";
+import { Backlog, type LetterOwner, type Unread } from "./backlog.ts";
+import { type ClusterAccess, checkReadable, grantOfProgress } from "./bookmarks.ts";
 import { type Content, contentOf, type Letter } from "./letter.ts";
 import { LogReader } from "./log-reader.ts";
 import { type Outgoing, Sender } from "./sender.ts";
@@ -46,33 +47,66 @@ export interface RedriveResult {
   readonly problems: string[];
 }
 
+interface Groups {
+  readonly visible: readonly LetterOwner[];
+  /** Null if the login sees every group. */
+  readonly missingRight: Right | null;
+}
+
+/** Where the letters of one dead-letter topic come from. */
+interface Origins {
+  readonly topics: readonly string[];
+  readonly hasKeys: boolean;
+}
+
 export async function redrive(access: ClusterAccess, options: RedriveOptions): Promise<RedriveResult[]> {
   const { groupId, execute } = options;
   const groups = await allGroups(access);
-  const owner = groups.find((one) => one.groupId === groupId) ?? { groupId, isShare: false, topics: [] };
+  const owner = groups.visible.find((one) => one.groupId === groupId) ?? {
+    groupId,
+    isShare: false,
+    topics: [],
+  };
   using known = new Backlog(access, owner);
   const topics = [...new Set(options.from ?? (await known.topics()))];
   if (topics.length === 0) {
-    const reason = groups.includes(owner)
+    const reason = groups.visible.includes(owner)
       ? `group ${groupId} has no known`
       : `there is no group ${groupId} with a`;
     throw new Error(`${reason} dead-letter topic; name one with --from`);
   }
+  await checkReadable(access, groupId, await known.progress());
   await using sender = execute ? new Sender(access, groupId) : null;
   await sender?.takeOver();
   // Another run may have moved the bookmarks until now.
   using backlog = new Backlog(access, owner);
+  const progress = await backlog.progress();
+  await checkReadable(access, groupId, progress);
+  if (progress.own === "denied" && (await backlog.doubt()) === null)
+    options.onWarning(
+      "this login uses the progress that all groups share, and does not see what logins with the group's " +
+        `role have sent back. Run ${await grantOfProgress(access, groupId)}`,
+    );
+  await sender?.prepare(progress);
   using run = new Redrive(access, options, backlog, groups);
   // All ends are fixed first, because a letter that fails again may turn up in another of these topics.
-  const stretches: Unread[][] = [];
-  for (const topic of topics) stretches.push(await backlog.unread(topic));
+  const stretches: (Unread[] | Error)[] = [];
+  for (const topic of topics)
+    stretches.push(
+      await backlog.unread(topic).catch((error: Error) => {
+        if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) return error;
+        throw error;
+      }),
+    );
   const results: RedriveResult[] = [];
   for (const [at, from] of topics.entries()) {
     const result: RedriveResult = { from, to: [], letters: 0, sent: 0, lost: 0, problems: [] };
     results.push(result);
     try {
-      await run.plan(stretches[at]!, result);
-      if (sender !== null && result.problems.length === 0) await run.send(sender, stretches[at]!, result);
+      const unread = stretches[at]!;
+      if (unread instanceof Error) throw unread;
+      await run.plan(unread, result);
+      if (sender !== null && result.problems.length === 0) await run.send(sender, unread, result);
     } catch (error) {
       result.problems.push(messageOf(error));
     }
@@ -80,20 +114,12 @@ export async function redrive(access: ClusterAccess, options: RedriveOptions): P
   return results;
 }
 
-async function allGroups({ env, connection }: ClusterAccess): Promise<LetterOwner[]> {
+async function allGroups({ env, connection }: ClusterAccess): Promise<Groups> {
   const calls = new AdminCalls(env, readAdminOptions(connection));
   try {
-    const listed = await listGroups(calls, {});
-    const found = await surveyGroups(calls, listed.map(({ groupId }) => groupId).filter(Boolean));
-    return found.map((one) => {
-      if (
-        one.offsets instanceof Error &&
-        !hasBrokerCode(one.offsets, "GROUP_AUTHORIZATION_FAILED") &&
-        !hasBrokerCode(one.offsets, "GROUP_ID_NOT_FOUND")
-      )
-        throw one.offsets;
-      return { groupId: one.groupId, isShare: one.shared !== undefined, topics: topicsOf(one) };
-    });
+    const visible = await topicsOfGroups(calls, await listGroups(calls, {}));
+    const isAnyDenied = visible.some(({ isDenied }) => isDenied);
+    return { visible, missingRight: isAnyDenied ? ["describe", "group:*"] : await rightToListGroups(calls) };
   } finally {
     calls.cluster.close();
   }
@@ -103,16 +129,11 @@ class Redrive implements Disposable {
   readonly #access: ClusterAccess;
   readonly #options: RedriveOptions;
   readonly #backlog: Backlog;
-  readonly #groups: readonly LetterOwner[];
+  readonly #groups: Groups;
   readonly #originals: LogReader;
   readonly #partitionCounts = new Map<string, number>();
 
-  constructor(
-    access: ClusterAccess,
-    options: RedriveOptions,
-    backlog: Backlog,
-    groups: readonly LetterOwner[],
-  ) {
+  constructor(access: ClusterAccess, options: RedriveOptions, backlog: Backlog, groups: Groups) {
     this.#access = access;
     this.#options = options;
     this.#backlog = backlog;
@@ -127,6 +148,7 @@ class Redrive implements Disposable {
   async plan(stretches: readonly Unread[], result: RedriveResult): Promise<void> {
     const { to, limit, force, signal, execute, onWarning, onObjection } = this.#options;
     const origins = new Set<string>();
+    let hasKeys = false;
     for (const unread of stretches) {
       const name = `${unread.topic}-${unread.partition}`;
       const { inDoubt } = unread.bookmark;
@@ -140,7 +162,9 @@ class Redrive implements Disposable {
         signal?.throwIfAborted();
         if (result.letters === limit) break;
         if (letter === null) continue;
-        if ((await this.#contentOf(letter)) !== null) {
+        const content = await this.#contentOf(letter);
+        if (content !== null) {
+          hasKeys ||= content.key !== null;
           result.letters++;
           origins.add(letter.origin.topic);
         } else if (!execute) this.#reportLost(unread, letter, result);
@@ -148,45 +172,73 @@ class Redrive implements Disposable {
     }
     if (origins.size === 0) return;
     result.to.push(...(to === undefined ? origins : [to]));
+    const object = (text: string, alternative = ""): void => {
+      if (onObjection) onObjection(text);
+      else if (force) onWarning(text);
+      else result.problems.push(`${text}. Add --force to accept that${alternative}`);
+    };
+    const doubt = await this.#backlog.doubt();
+    if (doubt !== null) object(doubt);
     for (const { name, partitions } of await this.#access.admin.describeTopics(result.to)) {
       this.#partitionCounts.set(name, partitions.length);
-      for (const text of await this.#objectionsTo(name, [...origins]))
-        if (onObjection) onObjection(text);
-        else if (force) onWarning(text);
-        else result.problems.push(`${text}. Add --force to accept that, or choose another topic with --to`);
+      for (const text of await this.#objectionsTo(name, { topics: [...origins], hasKeys }))
+        object(text, ", or choose another topic with --to");
     }
   }
 
-  async #objectionsTo(topic: string, origins: readonly string[]): Promise<string[]> {
-    const { groupId, to, onWarning } = this.#options;
-    const readers = this.#groups.filter(({ topics }) => topics.includes(topic)).map((one) => one.groupId);
+  async #objectionsTo(topic: string, { topics: origins, hasKeys }: Origins): Promise<string[]> {
+    const { groupId, to } = this.#options;
+    const { visible, missingRight } = this.#groups;
+    const readersOf = (name: string): string[] =>
+      visible.filter(({ topics }) => topics.includes(name)).map((one) => one.groupId);
+    const readers = readersOf(topic);
     // In a retry topic, the groups that also read its original skip the records of others.
     const original = /^(.+)-retry-\d+$/.exec(topic)?.[1] ?? "";
-    const skipping = this.#groups.filter(({ topics }) => topics.includes(original)).map((one) => one.groupId);
+    const skipping = readersOf(original);
     const others = readers.filter((id) => id !== groupId && !skipping.includes(id));
-    const [settings] = await this.#access.admin
-      .describeConfigs([{ type: "topic", name: topic }])
-      .catch((error) => {
-        onWarning(`cannot check whether ${topic} is compacted: ${messageOf(error)}`);
-        return [];
-      });
-    const policy = settings?.configs.find(({ name }) => name === "cleanup.policy")?.value;
+    const isAddressed = origins.every((origin) => origin === original);
+    const isCompacted = await this.#isCompacted(topic);
     // Whoever can write a letter chooses its origin, and this command reads that with the operator's rights.
-    const own = this.#groups.find((one) => one.groupId === groupId)?.topics ?? [];
+    const own = visible.find((one) => one.groupId === groupId)?.topics ?? [];
     const foreign = to === undefined ? [] : origins.filter((origin) => !own.includes(origin));
+    const unchecked = async (question: string, right: Right, risk: string): Promise<string> =>
+      `cannot check whether ${question}. To allow the check, run ` +
+      `${await grantCommand(this.#access, right)}. Without it, ${risk}`;
     return [
       foreign.length > 0 &&
         `${to} would get records of topics that the group does not read: ${someOf(foreign)}`,
       others.length > 0 &&
         `other groups read ${topic} too, and would handle these records twice: ${someOf(others)}`,
+      missingRight !== null &&
+        !isAddressed &&
+        (await unchecked(`other groups read ${topic}`, missingRight, "they may handle these records twice")),
       !readers.includes(groupId) &&
         `group ${groupId} has no offsets or members in ${topic}, so it may miss them`,
-      policy?.includes("compact") &&
-        `${topic} is compacted, so they would replace newer records with their keys`,
+      isCompacted && `${topic} is compacted, so they would replace newer records with their keys`,
+      isCompacted === null &&
+        hasKeys &&
+        (await unchecked(
+          `${topic} is compacted`,
+          ["describe-configs", `topic:${topic}`],
+          "the letters may replace newer records with their keys",
+        )),
       to !== undefined &&
         origins.length > 1 &&
         `${to} would get the records of several topics: ${someOf(origins)}`,
     ].filter((text) => typeof text === "string");
+  }
+
+  /** Null if the login may not read the topic's settings. */
+  async #isCompacted(topic: string): Promise<boolean | null> {
+    try {
+      const [settings] = await this.#access.admin.describeConfigs([{ type: "topic", name: topic }]);
+      return settings!.configs.some(
+        ({ name, value }) => name === "cleanup.policy" && value?.includes("compact"),
+      );
+    } catch (error) {
+      if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) return null;
+      throw error;
+    }
   }
 
   async send(sender: Sender, stretches: readonly Unread[], result: RedriveResult): Promise<void> {

@@ -2,6 +2,7 @@
 // after a crash knows which letters may arrive twice. A transaction around both would only hide that: most
 // groups read aborted records too. Only bookmarks use transactions, so that a second run fences the first.
 import { messageOf } from "../../../base/message-of.ts";
+import { AdminCalls, readAdminOptions } from "../../../client/admin/admin-calls.ts";
 import { ensureTopic } from "../../../client/admin/ensure-topic.ts";
 import { hasBrokerCode, hasClientCode } from "../../../client/errors.ts";
 import { ProducerClient } from "../../../client/producer/producer.ts";
@@ -10,8 +11,22 @@ import { batchBytesOf } from "../../../client/run/failure-headers.ts";
 import { movedRecordBytesMax } from "../../../client/run/run-clients.ts";
 import type { TopicPartition } from "../../../client/topic-partition.ts";
 import type { ReadRecord } from "../../../proto/batch/read.ts";
-import { redriveTopic } from "../tool-topics.ts";
-import { type Bookmark, bookmarkKey, type ClusterAccess, type Unread } from "./backlog.ts";
+import {
+  redriveTopicOf,
+  redriveTransactionalId,
+  sharedRedriveTopic,
+} from "../../../proto/security/redrive-names.ts";
+import { grantCommand, mayWrite } from "../access/visibility.ts";
+import type { Unread } from "./backlog.ts";
+import {
+  type Bookmark,
+  bookmarkKey,
+  type ClusterAccess,
+  copiedKey,
+  entriesOf,
+  grantOfProgress,
+  type Progress,
+} from "./bookmarks.ts";
 import type { Content } from "./letter.ts";
 
 export type Outgoing = Content & TopicPartition;
@@ -29,6 +44,10 @@ export class Sender implements AsyncDisposable {
   readonly #groupId: string;
   readonly #letters: ProducerClient;
   readonly #bookmarks: ProducerClient;
+  /** Those that get the bookmarks. */
+  readonly #topics: string[] = [];
+  /** By topic. Each takes a connection to work out. */
+  readonly #grants = new Map<string, Promise<string>>();
 
   constructor(access: ClusterAccess, groupId: string) {
     const { env, connection } = access;
@@ -36,7 +55,10 @@ export class Sender implements AsyncDisposable {
     this.#groupId = groupId;
     // The original may have fitted its topic only because it was compressed.
     this.#letters = new ProducerClient(env, { ...connection, compression: "gzip" }, [], movedRecordBytesMax);
-    this.#bookmarks = new ProducerClient(env, { ...connection, transactionalId: `ottla-redrive-${groupId}` });
+    this.#bookmarks = new ProducerClient(env, {
+      ...connection,
+      transactionalId: redriveTransactionalId(groupId),
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -45,14 +67,44 @@ export class Sender implements AsyncDisposable {
 
   /** Call it before reading the bookmarks, which no earlier run can change afterwards. */
   async takeOver(): Promise<void> {
-    const { admin } = this.#access;
-    await admin.describeTopics([redriveTopic]).catch(async (error) => {
-      if (!hasClientCode(error, "UNKNOWN_TOPIC")) throw error;
-      const replicationFactor = Math.min(3, (await admin.describeCluster()).brokers.length);
-      const configs = { "cleanup.policy": "compact" };
-      await ensureTopic(admin, { name: redriveTopic, partitions: 1, replicationFactor, configs });
-    });
     await this.#bookmarks.initTransactions();
+  }
+
+  /** Chooses the topics for the bookmarks, and copies those that only the shared topic has. */
+  async prepare({ own, shared }: Progress): Promise<void> {
+    const groupId = this.#groupId;
+    if (await this.#isWritable(redriveTopicOf(groupId), own)) {
+      this.#topics.push(redriveTopicOf(groupId));
+      const all = new Map([...entriesOf(shared), [copiedKey(groupId), "{}"]]);
+      const lacking = [...all].filter(([key]) => !entriesOf(own).has(key));
+      if (shared !== "denied" && lacking.length > 0) await this.#write(lacking);
+      if (shared === "missing") return;
+    }
+    if (await this.#isWritable(sharedRedriveTopic, shared)) this.#topics.push(sharedRedriveTopic);
+    if (this.#topics.length === 0)
+      throw new Error(
+        `this login may not save the progress; run ${await grantOfProgress(this.#access, groupId)}`,
+      );
+  }
+
+  /** Creates the topic if it is missing. */
+  async #isWritable(name: string, table: Progress["own"]): Promise<boolean> {
+    if (table === "denied") return false;
+    const { env, connection, admin } = this.#access;
+    const calls = new AdminCalls(env, readAdminOptions(connection));
+    try {
+      if (table === "missing") {
+        const replicationFactor = Math.min(3, (await admin.describeCluster()).brokers.length);
+        const configs = { "cleanup.policy": "compact" };
+        await ensureTopic(admin, { name, partitions: 1, replicationFactor, configs });
+      }
+      return await mayWrite(calls, name);
+    } catch (error) {
+      if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) return false;
+      throw error;
+    } finally {
+      calls.cluster.close();
+    }
   }
 
   /** `records` has each record of the stretch, with what to send for it. */
@@ -73,7 +125,10 @@ export class Sender implements AsyncDisposable {
       bytes = 0;
       const results = await Promise.allSettled(
         batch.splice(0).map(async ([at, outgoing]) => {
-          const refusal = await this.#letters.send(outgoing).then(() => null, refusalOf);
+          const refusal = await this.#letters.send(outgoing).then(
+            () => null,
+            (error) => this.#refusalOf(error, outgoing),
+          );
           inDoubt.delete(at);
           if (refusal !== null) refused.add(at);
           onResult(at, refusal);
@@ -92,27 +147,37 @@ export class Sender implements AsyncDisposable {
       bytes += batchBytesOf(outgoing);
       if (batch.push([record.offset, outgoing]) >= batchLettersMax || bytes >= batchBytesMax) await flush();
     }
-    if (unread.start < unread.end || unread.isReplaced) await flush();
+    if (unread.start < unread.end || unread.isReplaced || unread.isMerged) await flush();
   }
 
-  async #save(partition: TopicPartition, bookmark: Bookmark): Promise<void> {
-    const key = bookmarkKey(this.#groupId, partition);
-    const record = { topic: redriveTopic, partition: 0, key, value: JSON.stringify(bookmark) };
+  #save(partition: TopicPartition, bookmark: Bookmark): Promise<void> {
+    return this.#write([[bookmarkKey(this.#groupId, partition), JSON.stringify(bookmark)]]);
+  }
+
+  async #write(entries: readonly (readonly [key: string, value: string])[]): Promise<void> {
+    const records = this.#topics.flatMap((topic) =>
+      entries.map(([key, value]) => ({ topic, partition: 0, key, value })),
+    );
     await this.#bookmarks
-      .transaction((transaction) => transaction.send(record))
+      .transaction((transaction) => Promise.all(records.map((record) => transaction.send(record))))
       .catch((cause) => {
         const reason = hasClientCode(cause, "PRODUCER_FENCED")
           ? "another redrive of this group has taken over"
           : messageOf(cause);
-        throw new Error(`the progress cannot be saved in ${redriveTopic}: ${reason}`, { cause });
+        throw new Error(`the progress cannot be saved in ${this.#topics.join(" and ")}: ${reason}`, {
+          cause,
+        });
       });
   }
-}
 
-/** Rethrows an error after which the record may have been written. */
-function refusalOf(error: unknown): string {
-  if (isTooLarge(error)) return `${messageOf(error)}; raise the topic's max.message.bytes`;
-  const certain = ["TOPIC_AUTHORIZATION_FAILED", "INVALID_RECORD", "POLICY_VIOLATION"] as const;
-  if (certain.some((code) => hasBrokerCode(error, code))) return messageOf(error);
-  throw error;
+  /** Rethrows an error after which the record may have been written. */
+  async #refusalOf(error: unknown, { topic }: Outgoing): Promise<string> {
+    if (isTooLarge(error)) return `${messageOf(error)}; raise the topic's max.message.bytes`;
+    if (hasBrokerCode(error, "INVALID_RECORD") || hasBrokerCode(error, "POLICY_VIOLATION"))
+      return messageOf(error);
+    if (!hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) throw error;
+    if (!this.#grants.has(topic))
+      this.#grants.set(topic, grantCommand(this.#access, ["write", `topic:${topic}`]));
+    return `${messageOf(error)}; add the option redrive to its role, or run ${await this.#grants.get(topic)}`;
+  }
 }

@@ -1,4 +1,5 @@
 // core: what a mirror copies.
+import { isRedriveTopic, sharedRedriveTopic } from "../../../proto/security/redrive-names.ts";
 
 /** Each pattern is a name, or a regular expression for whole names. No `topics` or `groups` means all. */
 export interface Selection {
@@ -124,6 +125,8 @@ export function topicFilter({ topics, excludeTopics }: Selection): (name: string
   return (name) => {
     if (isExcluded(name)) return false;
     if (whyOnlyByName(name) !== null) return topics.includes(name);
+    // The one name stands for the progress of all groups, wherever that is kept.
+    if (isRedriveTopic(name) && topics.includes(sharedRedriveTopic)) return true;
     // Records are unreadable without their schemas.
     return topics.length === 0 || name === schemasTopic || isIncluded(name);
   };

@@ -8,7 +8,8 @@ import {
   mirrorSettings,
   type TopicMirror,
 } from "../../../proto/mirror.ts";
-import { canaryTopic, redriveTopic } from "../tool-topics.ts";
+import { isRedriveTopic, sharedRedriveTopic } from "../../../proto/security/redrive-names.ts";
+import { canaryTopic } from "../tool-topics.ts";
 import {
   type ClusterTopics,
   clusterTopics,
@@ -204,15 +205,20 @@ export function topicsLeft(survey: Survey, selection: Selection): string[] {
   const unnamed = names.filter(
     (name) => isWanted(name) && !isExcluded(name) && !isSelected(name) && name !== canaryTopic,
   );
-  const unused = selection.topics.filter((pattern) => !names.some(matcher([pattern])));
+  const isProgressLeft =
+    !isExcluded(sharedRedriveTopic) &&
+    names.some((name) => isRedriveTopic(name) && !isSelected(name) && !isExcluded(name));
+  const unused = selection.topics.filter(
+    (pattern) => pattern !== sharedRedriveTopic && !names.some(matcher([pattern])),
+  );
   const having = (wanted: TopicAction): SurveyedTopic[] =>
     survey.topics.filter(({ action }) => action === wanted);
   const deleted = having("deleted").map(({ name }) => name);
   const unfinished = having("reverse").flatMap(({ name, target }) => (target === undefined ? [name] : []));
   return [
     ...unnamed.map((name) => `topic ${name} is copied only if --topics names it: ${whyOnlyByName(name)}`),
-    ...(names.includes(redriveTopic) && !isSelected(redriveTopic) && !isExcluded(redriveTopic)
-      ? [`add ${redriveTopic} to --topics, or dead letters that were sent back count as unsent here`]
+    ...(isProgressLeft
+      ? [`add ${sharedRedriveTopic} to --topics, or dead letters that were sent back count as unsent here`]
       : []),
     ...unused.map((pattern) => `--topics ${pattern} matches no topic that this user may see`),
     ...(names.length === 0 ? ["the source has no topic that this user may see"] : []),
