@@ -56,7 +56,7 @@ export interface HangingQuery {
 
 const transactionsTopic = "__transaction_state";
 /** Kafka's default for `transaction.max.timeout.ms`. */
-const longestTimeoutMs = 900_000;
+export const longestTimeoutMs: number = 900_000;
 const partitionsPerRequest = 500;
 const producerIdsPerRequest = 1_000;
 

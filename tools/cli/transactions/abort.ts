@@ -62,6 +62,8 @@ function withSearch(command: Command): Command {
 
 async function hanging(admin: Admin, options: ConnectionFlags & Search): Promise<void> {
   const found = await search(admin, options);
+  const doubt = found.length > 0 ? await doubtAbout(admin, options) : null;
+  if (doubt !== null) progress(`warning: ${doubt}`);
   if (options.json) return printJson(found);
   if (found.length === 0) return progress("no hanging transactions");
   print(hangingTable(found, Date.now()));
@@ -117,10 +119,23 @@ export async function describeAll(admin: Admin, ids: readonly string[]): Promise
   throw new ClusterFailure(`${what}: ${missing.join(", ")}`);
 }
 
+/** A hidden transaction looks like a hanging one, until its coordinator would have timed it out. */
+async function doubtAbout(admin: Admin, { idleFor }: Search): Promise<string | null> {
+  const { longestTimeoutMs } = await import("../../../client/admin/open-transactions.ts");
+  const { seesAllTransactions } = await import("../../operations/access/visibility.ts");
+  if ((idleFor ?? longestTimeoutMs) >= longestTimeoutMs || (await seesAllTransactions(admin))) return null;
+  return (
+    "cannot check whether these transactions are still running, and aborting one that is would lose " +
+    "part of it. Allow this login describe on transactional-id:*, or leave out --idle-for"
+  );
+}
+
 async function abortHanging(admin: Admin, options: AbortOptions, executed: boolean): Promise<void> {
   const { startOffset } = options;
   const all = await search(admin, options);
   const found = all.filter((one) => startOffset === undefined || one.startOffset === startOffset);
+  const doubt = found.length > 0 ? await doubtAbout(admin, options) : null;
+  if (doubt !== null) throw new ClusterFailure(doubt);
   if (executed) for (const one of found) await admin.abortTransaction(one);
   if (options.json) return printJson({ executed, transactions: found });
   if (found.length === 0) return progress("no hanging transactions");

@@ -6,6 +6,7 @@ import { hasBrokerCode, hasClientCode } from "../../../client/errors.ts";
 import { topicPartitionKey } from "../../../client/topic-partition.ts";
 import { isCopy, isReadOnly, isRehearsal, rehearsalText } from "../../../proto/mirror.ts";
 import type { Acl } from "../../../proto/security/acl.ts";
+import { rightToListGroups } from "../access/visibility.ts";
 import { aclNoteKey } from "./acl-facts.ts";
 import { aclsText, coversTopic, planAcls, syncAcls } from "./acl-sync.ts";
 import { compareTopic, differenceText } from "./compare.ts";
@@ -25,7 +26,15 @@ import {
   tryAlterMirrors,
 } from "./mirror-calls.ts";
 import { bySelection } from "./process-notes.ts";
-import { groupFilter, matcher, named, type Selection, schemasTopic, whyOnlyByName } from "./selection.ts";
+import {
+  groupFilter,
+  matcher,
+  NameSet,
+  named,
+  type Selection,
+  schemasTopic,
+  whyOnlyByName,
+} from "./selection.ts";
 import { type Survey, type SurveyedTopic, surveyTopics } from "./survey.ts";
 import { failedText, mayHaveMissedTombstones } from "./topic-progress.ts";
 import { failoverEndsIn, tombstoneMsOf } from "./topic-settings.ts";
@@ -82,6 +91,7 @@ export class Promotion {
         `topic ${lost.name}: ${lost.reason || failedText(lost.name, "the source's topic is gone")}`,
       );
     const promotion = new Promotion(ends, options, survey, topics);
+    await promotion.#checkGroupsVisible();
     const schemas = known.filter(({ name }) => name === schemasTopic);
     for (const text of await new LateWrites().find(ends, schemas)) options.onMessage(`warning: ${text}`);
     // Two writable registries would give the same ids to different schemas.
@@ -115,6 +125,22 @@ export class Promotion {
       ["create", "adopt", "return", "deleted", "conflict"].includes(action),
     );
     return left.map(({ name }) => name).filter((name) => !name.startsWith("__"));
+  }
+
+  /** A hidden group would neither be waited for nor moved. One that is listed but denied fails later. */
+  async #checkGroupsVisible(): Promise<void> {
+    for (const { groups, excludeGroups } of bySelection(this.#survey, this.#topics).keys()) {
+      const selected = new NameSet(groups, [...excludeGroups, ...this.#options.excludeGroups]);
+      const stems = selected.stems.filter(
+        (stem) => selected.mayHaveSome(stem) && (selected.has(stem) || !groups.includes(stem)),
+      );
+      const right = await rightToListGroups(this.#ends.source, stems);
+      if (right === null) continue;
+      throw new Error(
+        "cannot check which groups read at the source, so some might lose their offsets. Allow the " +
+          `source's login ${right.join(" on ")}, or restart the mirror with --groups naming all that move`,
+      );
+    }
   }
 
   #sourceGroups() {

@@ -1,6 +1,7 @@
 // shell: decides which topics `ottla mirror recover` may take. It leaves out those that are in use, unless it
 // is forced, and then says so.
 import { sleep } from "../../../base/with-timeout.ts";
+import { hasBrokerCode, hasClientCode } from "../../../client/errors.ts";
 import { isReadOnly, isRehearsal, mirrorSettings } from "../../../proto/mirror.ts";
 import { type MirrorEnds, someOf } from "./ends.ts";
 import { describeMirrors } from "./mirror-calls.ts";
@@ -114,8 +115,21 @@ async function liveTopics(
     (await hasOwnRecords(ends, "target", taken.filter(isWritable)))
   )
     for (const { name } of contested) uses.set(name, "the source is only an older copy of this cluster");
-  // Apache Kafka has no rehearsals, and a mirror's user need not have the right to ask.
-  const { topics } = await describeMirrors(ends.source).catch(() => ({ topics: [] }));
+  const { topics } = await describeMirrors(ends.source).catch((error: unknown) => {
+    const isDenied = hasBrokerCode(error, "CLUSTER_AUTHORIZATION_FAILED");
+    // Apache Kafka has no rehearsals.
+    const isForeign =
+      hasClientCode(error, "UNSUPPORTED_BY_BROKER") || hasBrokerCode(error, "UNSUPPORTED_VERSION");
+    if (!isDenied && !isForeign) throw error;
+    // In a topic's settings, a rehearsal looks like a failover.
+    for (const { name, settings } of isDenied ? contested : [])
+      if (settings!.values.get(mirrorSettings.state) === "FAILED_OVER" && !uses.has(name))
+        uses.set(
+          name,
+          "the source may only be rehearsing (allow its login describe on the cluster to check)",
+        );
+    return { topics: [] };
+  });
   const rehearsing = new Set(topics.filter(({ mirror }) => isRehearsal(mirror)).map(({ name }) => name));
   for (const { name } of contested) if (rehearsing.has(name)) uses.set(name, "the source is only rehearsing");
   return uses;

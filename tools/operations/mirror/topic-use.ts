@@ -3,10 +3,11 @@
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
-import { listGroups, tryDescribeGroups } from "../../../client/admin/group-calls.ts";
+import { type GroupListing, listGroups, tryDescribeGroups } from "../../../client/admin/group-calls.ts";
 import type { TopicPartition } from "../../../client/topic-partition.ts";
 import { fingerprintOf, maybeSameBatch } from "../../../proto/batch/fingerprint.ts";
 import { batch } from "../../../proto/batch/header.ts";
+import { topicsOfGroups } from "../survey/group-topics.ts";
 import { type ListedTopic, type MirrorEnds, offsetsOf, onlineTopics, partitionsOf, someOf } from "./ends.ts";
 import { groupsOfTopics } from "./group-sync.ts";
 import { type CursorBatch, LogCursor } from "./log-cursor.ts";
@@ -18,18 +19,32 @@ const quietMs = 2_000;
 const partitionsAtOnce = 8;
 const markersMax = 100;
 
-async function runningGroups(calls: AdminCalls): Promise<string[]> {
-  const running = (await listGroups(calls, {})).filter(({ state }) => state !== "Empty" && state !== "Dead");
-  return running.map(({ groupId }) => groupId);
+async function runningGroups(calls: AdminCalls): Promise<GroupListing[]> {
+  return (await listGroups(calls, {})).filter(({ state }) => state !== "Empty" && state !== "Dead");
 }
 
-/** By topic: the groups whose members subscribe to it. Topics without any are left out. */
+/** By topic: the groups whose members subscribe to it, or may. Topics without any are left out. */
 export async function readersByTopic(
   calls: AdminCalls,
   names: readonly string[],
 ): Promise<Map<string, string[]>> {
   const readers = new Map<string, string[]>();
-  for (const [id, group] of await tryDescribeGroups(calls, await runningGroups(calls))) {
+  const add = (reader: string, isRead: (name: string) => boolean): void => {
+    for (const name of names.filter(isRead)) readers.set(name, [...(readers.get(name) ?? []), reader]);
+  };
+  // ALTER on the cluster, which a mirror needs, lists even the groups that the login may not describe.
+  const running = await runningGroups(calls);
+  const described = await tryDescribeGroups(
+    calls,
+    running.map(({ groupId }) => groupId),
+  );
+  const undescribed = running.filter(({ groupId }) => described.get(groupId) instanceof Error);
+  for (const { groupId, isDenied, topics } of await topicsOfGroups(calls, undescribed))
+    add(
+      isDenied ? `perhaps ${groupId}: allow this login describe on group:${groupId} to check` : groupId,
+      (name) => isDenied || topics.includes(name),
+    );
+  for (const [id, group] of described) {
     if (group instanceof Error) continue;
     const topics = new Set(
       group.members.flatMap(({ subscribedTopics, assignment }) => [
@@ -39,8 +54,7 @@ export async function readersByTopic(
     );
     // A classic group does not reveal its topics during a rebalance.
     const isUnknown = group.protocolType === "consumer" && group.state.endsWith("Rebalance");
-    for (const name of names.filter((one) => isUnknown || topics.has(one)))
-      readers.set(name, [...(readers.get(name) ?? []), id]);
+    add(id, (name) => isUnknown || topics.has(name));
   }
   return readers;
 }
@@ -63,7 +77,9 @@ export async function awaitedRestores(
     .map(({ name }) => name);
   const texts = new Map<string, string>();
   if (names.length === 0) return texts;
-  const running = (await runningGroups(ends.target)).filter(groupFilter(selection));
+  const running = (await runningGroups(ends.target))
+    .map(({ groupId }) => groupId)
+    .filter(groupFilter(selection));
   const groups = await groupsOfTopics(ends.source, new Set(names), (id) => running.includes(id));
   const topicsOf = await groups.topicsOf();
   for (const name of names) {
