@@ -7,10 +7,13 @@
 
 import { connect } from "node:net";
 import { networkInterfaces } from "node:os";
+import type { ExpiryWatch } from "../base/expiry-watch.ts";
 import type { ClientEnv } from "../base/ports/env.ts";
 import { realClientEnv } from "../base/real/client-env.ts";
+import { watchCertificates } from "../base/real/tls/watch.ts";
 import { version } from "../base/version.ts";
 import { type ConnectionConfig, connectionRules, pickConnection, readOptions } from "../client/core.ts";
+import { clientTlsOf } from "../client/shells.ts";
 import type { ConnectorType } from "./config/connector-types.ts";
 import type { NewConnector } from "./config/properties.ts";
 import { readRecordSteps } from "./config/record-steps.ts";
@@ -95,6 +98,7 @@ interface RestApi {
   readonly server: RestServer;
   readonly routes: Routes;
   readonly security: RestSecurity;
+  readonly certificates: ExpiryWatch;
 }
 
 export class ConnectWorker implements AsyncDisposable {
@@ -159,6 +163,7 @@ export class ConnectWorker implements AsyncDisposable {
       routesOf({ ...api, policy, masksSecrets, version, lines, setLogLevel }, env.metrics),
       given.log.child({ component: "audit" }),
     );
+    let certificates: ExpiryWatch;
     try {
       const ofExposure = server.isLocal ? [] : exposureWarnings(settings);
       const warnings = [...settings.warnings.values(), ...converterWarnings(context), ...ofExposure];
@@ -166,13 +171,22 @@ export class ConnectWorker implements AsyncDisposable {
       server.serve(routes);
       await herder.start();
       await herder.until(() => herder.isReady, joinMs);
+      certificates = watchCertificates(env, {
+        REST: security.tls ?? null,
+        brokers: clientTlsOf(env, connection.ssl ?? false),
+      });
     } catch (error) {
       await server.close();
       await herder.stop().catch(() => {});
       throw error;
     }
     const localUrl = `${scheme}://${isWildcard(host) ? "127.0.0.1" : host}:${server.port}`;
-    return new ConnectWorker({ server, routes, security }, herder, `${scheme}://${workerId}`, localUrl);
+    return new ConnectWorker(
+      { server, routes, security, certificates },
+      herder,
+      `${scheme}://${workerId}`,
+      localUrl,
+    );
   }
 
   /** Creates a connector, or replaces its configuration. Rejects if the configuration is invalid. */
@@ -203,6 +217,7 @@ export class ConnectWorker implements AsyncDisposable {
 
   /** Stops this worker's tasks. In a group, the other workers take them over. */
   async close(): Promise<void> {
+    this.#api.certificates.close();
     await this.herder.stop();
     await this.#api.server.close();
   }
