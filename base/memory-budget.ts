@@ -5,9 +5,9 @@
 // A share is a target, not a wall. Its users check `free` before they begin something, and may always finish
 // it, so that a batch larger than the share still gets through.
 //
-// The shares that clients can hold for long are divided by principal: what one holds counts against the others
-// only up to a quarter of the share. One that is throttled, slow or stuck thus waits alone. A single principal
-// can still use all of a share, and any number of them at most 1 + 3/4 + 1/2 + 1/4 times as much.
+// The shares that clients can hold for long are divided by principal: what one holds counts against the
+// others only up to a quarter of the share. One that is throttled, slow or stuck thus waits alone. A single
+// principal can still use all of a share, and any number of them at most 1 + 3/4 + 1/2 + 1/4 times as much.
 
 const MiB = 1024 * 1024;
 

@@ -6,8 +6,8 @@
 //
 // A slow client holds its memory far longer than a fast one. Once a connection has taken more than a second
 // over a transfer, its next ones use shares in which slow clients can only delay each other. A slow request
-// moves there at once if it fits, and so do the requests that a quota holds back. A response does not, because
-// another large one would take its place.
+// moves there at once if it fits, and so do the requests that a quota holds back. A response does not,
+// because another large one would take its place.
 import { limits } from "../../base/limits.ts";
 import {
   type ClientShares,

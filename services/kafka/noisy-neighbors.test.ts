@@ -45,8 +45,8 @@ const overQuota: QuotaMeter = {
 };
 
 /**
- * Requests get 500 kB of the budget, and responses 750 kB. The client id "greedy" exceeds its quota, and writes
- * with acks=1 are never appended.
+ * Requests get 500 kB of the budget, and responses 750 kB. The client id "greedy" exceeds its quota, and
+ * writes with acks=1 are never appended.
  */
 async function fixture() {
   const world = createVirtualWorld({ seed: 1 });

@@ -181,7 +181,7 @@ describe("new connections", () => {
   });
 });
 
-it("a metric names throttled clients until a minute after their delay, however many ids one invents", async () => {
+it("a metric names throttled clients for a minute, however many ids one invents", async () => {
   const clock = new TurnClock();
   const metrics = realMetrics({ withProcess: false });
   const quotas = quotasOf("producer_byte_rate", [

@@ -2,8 +2,8 @@
 //
 //   node test/security/noisy-team/main.ts [--only NAME,...] [--seconds 30] [--release DIR]
 //
-// The noisy team has 200 connections to the broker that leads all partitions. The other team writes records of
-// four sizes, each on a connection of its own, and reads the largest one that its topic allows by default.
+// The noisy team has 200 connections to the broker that leads all partitions. The other team writes records
+// of four sizes, each on a connection of its own, and reads the largest one that its topic allows by default.
 // `--release` also measures the brokers of another checkout, which needs its node_modules.
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";

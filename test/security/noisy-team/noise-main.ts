@@ -1,5 +1,5 @@
-// test: the noisy team of main.ts: 200 connections to one broker, which ignore throttle times. It prints a line
-// once all are connected, and runs until it is killed.
+// test: the noisy team of main.ts: 200 connections to one broker, which ignore throttle times. It prints a
+// line once all are connected, and runs until it is killed.
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { apis } from "../../../proto/kafka/apis.ts";
