@@ -74,7 +74,7 @@ it("a command logs in with a token endpoint, and does not wait for one that is d
   await list(`${provider.url}: HTTP status 503. Check --command-config`);
 }, 150_000);
 
-it("a Connect task that starts during an outage waits for its end", async () => {
+it("a Connect task that starts during an outage waits for its end, and does not fail", async () => {
   const counted = vi.fn(oauthBearerProvider);
   await using worker = await ConnectWorker.start({
     settings: { "bootstrap.servers": bootstrap, listeners: "http://127.0.0.1:0" },
@@ -93,7 +93,14 @@ it("a Connect task that starts during an outage waits for its end", async () => 
   provider.down.add("/token");
   await fetch(`${worker.url}/connectors/sink/tasks/0/restart`, { method: "POST" });
   counted.mockClear();
-  await expect.poll(() => counted.mock.calls.length, patient).toBeGreaterThan(8);
+  const states = new Set<string>();
+  await vi.waitUntil(async () => {
+    const status = await fetch(`${worker.url}/connectors/sink/tasks/0/status`);
+    states.add(((await status.json()) as { state: string }).state);
+    return counted.mock.calls.length > 8;
+  }, patient);
+  expect([...states]).toContain("RUNNING");
+  expect([...states]).not.toContain("FAILED");
   provider.down.clear();
   await using producer = new Producer(node.connection);
   await producer.send({ topic: "orders", value: "second" });
