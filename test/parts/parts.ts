@@ -50,7 +50,7 @@ export const componentTests: readonly string[] = [
   "base/real/{disk,http-security,reused-decompressor,thread-watch}.test.ts",
   "client/{consumer/complete,group/group-faults,group/recreated-topic,run/pipeline}.test.ts",
   "client/{cluster/address-watch,group/start-offsets,health/health,kafkajs/link/hosted,otel/otel}.test.ts",
-  "client/producer/{all-or-nothing,exactly-once}.test.ts",
+  "client/{connection/login-outage,producer/all-or-nothing,producer/exactly-once}.test.ts",
   "cluster/{log/partition-log,log/salvage/salvage,replication/replication}.test.ts",
   "cluster/{coordinator/classic/classic-group,raft/driver/raft-node,replication/pull-streams}.test.ts",
   "connect/connectors/{files/file,files/folder,http/http}-source.test.ts",
