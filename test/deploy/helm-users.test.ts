@@ -129,7 +129,13 @@ describe("least privilege in the chart", options, () => {
     using scratch = temporaryFolder("ottla-users-");
     const at = (name: string): string => join(scratch.path, name);
     const firstPort = await freeFirstPort("127.0.0.1", 1);
-    const cluster = await DevCluster.start({ path: at("cluster"), brokers: 1, firstPort, secure: true });
+    const cluster = await DevCluster.start({
+      path: at("cluster"),
+      brokers: 1,
+      firstPort,
+      settings: {},
+      secure: true,
+    });
     await using _running = { [Symbol.asyncDispose]: () => cluster.stop() };
     mkdirSync(at("bin"));
     symlinkSync(join(root, "bin/ottla.mjs"), at("bin/ottla"));

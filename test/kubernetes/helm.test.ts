@@ -2,7 +2,9 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { initSecurity } from "../../tools/cli/security/init/init.ts";
+import { tokenHeader } from "../../tools/console/server/guard.ts";
 import { chart, type Values } from "../deploy/chart.ts";
+import type { Manifest } from "../deploy/manifests.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
 import { earlierRelease, isInHistory, lastRelease } from "../upgrade/earlier-release.ts";
@@ -50,6 +52,16 @@ async function expectWorkingConnect(release: Release, converter: string, urlOf: 
   expect(status).toContain("RUNNING");
 }
 
+async function expectWorkingSink(release: Release, topics: string): Promise<void> {
+  const converter = "org.apache.kafka.connect.storage.StringConverter";
+  const converters = { "key.converter": converter, "value.converter": converter };
+  const config = { name: "sink", "connector.class": "file-sink", topics, file: "/tmp/out", ...converters };
+  const apply = ["cat >/tmp/one.json && ottla connect apply /tmp/one.json"];
+  await release.kubectl("exec -i deployment/events-ottla-connect -- sh -c", apply, JSON.stringify(config));
+  const read = ({ metadata }: Manifest) => release.kubectl(`exec ${metadata.name} -- cat /tmp/out`);
+  await expectSoon(async () => Promise.any((await release.pods("connect")).map(read)), "hello");
+}
+
 /** Starts a source of one node, and returns the values that mirror it. */
 async function startSource(release: Release): Promise<Values> {
   const advertised = "--env=KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://source:9092";
@@ -75,6 +87,51 @@ async function expectWorkingMirror(release: Release): Promise<void> {
   await release.kubectl("delete pod -l app.kubernetes.io/component=mirror --timeout=20s");
 }
 
+/** Creates the secrets that docs/operate/security/deploy.md and docs/operate/helm.md ask for. */
+async function createSecrets(release: Release): Promise<void> {
+  await applyInit(release, "events", [], ["tls", "admin"]);
+  for (const part of ["connect", "console"])
+    await release.kubectl(
+      `create secret generic events-ottla-${part} --from-literal=token=${release.namespace}`,
+    );
+}
+
+async function applyInit(release: Release, name: string, hosts: string[], secrets: string[]): Promise<void> {
+  using scratch = temporaryFolder("ottla-secrets-");
+  const { namespace } = release;
+  await initSecurity(scratch.path, { for: "helm", release: name, namespace, hosts }, { days: 365 });
+  for (const secret of secrets) await release.kubectl("apply -f", [`${scratch.path}/${secret}-secret.yaml`]);
+}
+
+async function askConsole(release: Release, path: string, body?: object): Promise<string> {
+  const headers = { [tokenHeader]: release.namespace, "content-type": "application/json" };
+  const request = JSON.stringify({ headers, ...(body && { method: "POST", body: JSON.stringify(body) }) });
+  const program = `console.log(await (await fetch("http://localhost:9095/api/${path}", ${request})).text())`;
+  return await release.kubectl("exec deployment/events-ottla-console -- node --input-type=module -e", [
+    program,
+  ]);
+}
+
+/** Waits until `probe` returns a text that matches. A failure shows the last text. */
+const expectSoon = (probe: () => Promise<string>, wanted: string | RegExp): Promise<void> =>
+  expect.poll(probe, { timeout: 240_000, interval: 2_000 }).toMatch(wanted);
+
+/** Waits until the workers, the console and the mirror work, and checks who they are. */
+async function expectLogins(release: Release, userOf: (part: string) => string, scheme: string) {
+  for (const part of ["connect", "console", "mirror"]) {
+    await release.kubectl(`rollout status deployment/events-ottla-${part} --timeout=400s`);
+    const login = () =>
+      part === "console"
+        ? askConsole(release, "access/login")
+        : release.kubectl(`exec deployment/events-ottla-${part} -- ottla whoami`);
+    await expectSoon(login, `User:${userOf(part)}`);
+  }
+  await expectSoon(() => askConsole(release, "connect/workers"), `${scheme}://events-ottla-connect`);
+  await expectSoon(() => askConsole(release, "connect/list"), "RUNNING");
+}
+
+const ownUser = (part: string): string => `events-ottla-${part}`;
+
 describe("a new release", options, () => {
   it("logs no warning, passes helm test, and gets Connect workers", async () => {
     await using release = await Release.create(kubernetes);
@@ -88,23 +145,8 @@ describe("a new release", options, () => {
 
   it("works with security, the schema registry, Connect, a mirror and a sidecar", async () => {
     await using release = await Release.create(kubernetes);
-    using scratch = temporaryFolder("ottla-secrets-");
     const { namespace } = release;
-    const workers = [
-      `events-ottla-connect.${namespace}.svc.cluster.local`,
-      `*.${namespace}.pod.cluster.local`,
-    ];
-    for (const [name, hosts] of Object.entries({ events: [], workers })) {
-      const folder = join(scratch.path, name);
-      await initSecurity(folder, { for: "helm", release: name, namespace, hosts }, { days: 365 });
-      await release.kubectl("apply", [
-        "-f",
-        `${folder}/tls-secret.yaml`,
-        "-f",
-        `${folder}/admin-secret.yaml`,
-      ]);
-    }
-    await release.kubectl(`create secret generic events-ottla-connect --from-literal=token=${namespace}`);
+    await createSecrets(release);
     const volumeMounts = [{ name: "notes", mountPath: "/notes" }];
     const container = { image: kubernetes.images.current, volumeMounts };
     await release.apply({
@@ -112,7 +154,8 @@ describe("a new release", options, () => {
       mirror: await startSource(release),
       security: { enabled: true },
       schemaRegistry: { enabled: true },
-      connect: { enabled: true, tlsSecret: "workers-ottla-tls" },
+      connect: { enabled: true, config: { "files.allowed": "/tmp" } },
+      console: { enabled: true },
       config: { "config.providers": "dir", "num.partitions": `\${dir:/notes:partitions}` },
       extraVolumes: [{ name: "notes", emptyDir: {} }],
       extraVolumeMounts: volumeMounts,
@@ -127,6 +170,17 @@ describe("a new release", options, () => {
     await expectWorkingConnect(release, "io.confluent.connect.avro.AvroConverter", urlOf);
     expect(await release.ottla("schemas list")).toMatch(/events-ottla-connect-.*-value/);
     await expectWorkingMirror(release);
+    await expectLogins(release, ownUser, "https");
+    await expectWorkingSink(release, "copied");
+    await expectSoon(() => askConsole(release, "read/records/search", { topic: "copied" }), btoa("hello"));
+    await expectSoon(() => askConsole(release, "schemas/list"), "-value");
+    const inMirror = "exec deployment/events-ottla-mirror -- ottla";
+    await release.kubectl(`${inMirror} mirror promote copied --from source:9092 --execute`);
+    const inWorker = "exec deployment/events-ottla-connect -- ottla";
+    await expect(release.kubectl(`${inWorker} topic delete copied`)).rejects.toThrow("not allowed");
+    expect(await release.kubectl(`${inWorker} connect status --url https://localhost:8083`)).toContain(
+      "sink",
+    );
     const anonymous = "exec deployment/events-ottla-connect -- env OTTLA_HTTP_TOKEN= ottla connect status";
     await expect(release.kubectl(anonymous)).rejects.toThrow("log in");
     await expect(release.apply({ replicas: 3 })).rejects.toThrow("ottla broker drain 3");
@@ -136,6 +190,62 @@ describe("a new release", options, () => {
       { name: "ottla", restartCount: 1, lastState: { terminated: { exitCode: 0 } } },
       { name: "sidecar", restartCount: 0 },
     ]);
+  });
+});
+
+describe("a secured installation of the last release", { ...options, timeout: 2 * timeout }, () => {
+  it("keeps its logins in an upgrade, opts in to least privilege, and rolls back", async () => {
+    await using release = await Release.create(kubernetes);
+    const { namespace } = release;
+    const upgrade = (values: Values): Promise<string> =>
+      release.helm(["upgrade", "events", chart, "--reuse-values", "--values", "-"], values);
+    const written = async (): Promise<string> => {
+      const { length } = (await release.ottla("consume ticks --from-beginning --to-end")).split("\n");
+      return await release.ottla(`consume ticks --from-beginning --max ${length + 3}`);
+    };
+    await createSecrets(release);
+    await release.apply(
+      {
+        ...imageValues(kubernetes.images.earlier),
+        replicas: 1,
+        controllers: 1,
+        updateStrategy: { minReadySeconds: 0 },
+        shutdown: { waitSeconds: 1 },
+        security: { enabled: true },
+        connect: { enabled: true },
+        console: { enabled: true },
+        mirror: await startSource(release),
+      },
+      earlierChart,
+    );
+    await release.settle();
+    await release.kubectl("rollout status deployment/events-ottla-connect --timeout=300s");
+    const apply = ["cat >/tmp/one.json && ottla connect apply /tmp/one.json"];
+    const config = JSON.stringify({ name: "ticks", "connector.class": "generator", topic: "ticks" });
+    await release.kubectl("exec -i deployment/events-ottla-connect -- sh -c", apply, config);
+
+    await upgrade(imageValues(kubernetes.images.current));
+    await release.settle();
+    await expectLogins(release, () => "admin", "http");
+
+    // The certificate is the operator's, made as the manual shows for a chart that is only rendered.
+    await applyInit(release, "events-ottla-connect", [`*.${namespace}.pod.cluster.local`], ["tls"]);
+    const nodes = await release.pods();
+    await upgrade({ security: { leastPrivilege: true } });
+    await expectLogins(release, ownUser, "https");
+    await eventually("the connector writes", written);
+    expect(await release.pods()).toMatchObject(nodes.map(({ metadata: { uid } }) => ({ metadata: { uid } })));
+
+    const passwords = () => release.kubectl("get secret events-ottla-users -o jsonpath={.data}");
+    const before = await passwords();
+    await upgrade({ security: { leastPrivilege: "auto" }, mirror: { enabled: false } });
+    await expectSoon(() => release.kubectl("logs -l app.kubernetes.io/component=users"), "deleted the user");
+    expect(await passwords()).toBe(before);
+
+    await release.helm(["rollback", "events", "1"]);
+    await release.settle();
+    await expectLogins(release, () => "admin", "http");
+    await eventually("the connector writes", written);
   });
 });
 

@@ -60,7 +60,9 @@ export class Release implements AsyncDisposable {
   }
 
   ottla(words: string): Promise<string> {
-    return this.kubectl(`exec events-ottla-1 -c ottla -- ottla ${words}`);
+    return this.kubectl(
+      `exec events-ottla-${this.#values.replicas === 1 ? 0 : 1} -c ottla -- ottla ${words}`,
+    );
   }
 
   async pods(component = "node"): Promise<Manifest[]> {

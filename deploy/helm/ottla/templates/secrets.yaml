@@ -8,9 +8,9 @@ left alone. Where the chart is only rendered, they would change every time, so t
 {{- $secrets := dict (printf "%s-users" (include "ottla.fullname" .)) $passwords }}
 {{- if and (.Values.connect).enabled (not .Values.connect.tlsSecret) (not .Values.security.issuerRef) }}
 {{- $connect := include "ottla.connect" . | fromJson }}
-{{- /* The CA's key is thrown away, so that nothing else is ever signed with it. */}}
+{{- /* The CA's key is thrown away, so that nothing else is ever signed with it. localhost is for port-forward. */}}
 {{- $ca := genCA (printf "%s CA" $connect.name) 3650 }}
-{{- $issued := genSignedCert $connect.name nil $connect.dnsNames 3650 $ca }}
+{{- $issued := genSignedCert $connect.name nil (append $connect.dnsNames "localhost") 3650 $ca }}
 {{- $_ := set $secrets $connect.tlsSecret (dict "tls.crt" (b64enc $issued.Cert) "tls.key" (b64enc $issued.Key) "ca.crt" (b64enc $ca.Cert)) }}
 {{- end }}
 {{- range $name, $generated := $secrets }}
