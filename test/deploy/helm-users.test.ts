@@ -51,7 +51,7 @@ const usersJob = (manifests: Manifests): Manifest =>
   manifests.ofKind("Job").find(({ metadata }) => metadata.name.includes("-users-"));
 
 describe("least privilege in the chart", options, () => {
-  it("gives a new release's pods neither the admin's password nor the nodes' key, and Connect TLS", async () => {
+  it("gives a new release's pods no admin password or node key, and Connect TLS", async () => {
     const manifests = await installBeside([], secured);
     expect(mountsOf(manifests, "connect")).toEqual(["tls/ca.crt", "users/connect", "connect-tls/*"]);
     expect(mountsOf(manifests, "mirror")).toEqual(["tls/ca.crt", "users/mirror"]);
