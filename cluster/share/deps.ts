@@ -47,8 +47,11 @@ export type RecordEvent =
 export interface ShareContext extends ShareDeps {
   /** The memory of all sessions and windows. */
   readonly hold: MemoryHold;
-  /** That of their delayed records, and how many windows have any. They get half the share of `hold`. */
-  readonly delays: { readonly hold: MemoryHold; windows: number };
+  /**
+   * That of their delayed records, and how many windows have any in each group that does. They get half the
+   * share of `hold`.
+   */
+  readonly delays: { readonly hold: MemoryHold; readonly windows: Map<string, number> };
   lacksMemory(): boolean;
   /** Stands still while the broker does. */
   pacedMs(): number;

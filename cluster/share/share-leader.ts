@@ -52,7 +52,7 @@ export class ShareLeader {
     const counter = metrics.counter("ottla_share_records_total", help, ["event"]);
     // Fetch sessions are only a cache, so they give way in the share that both use.
     const hold = new MemoryHold(memory.of.sessions);
-    const delays = { hold: new MemoryHold(hold.share), windows: 0 };
+    const delays = { hold: new MemoryHold(hold.share), windows: new Map<string, number>() };
     this.#clock = new PacedClock(deps.clock, () => this.#sweep());
     this.#context = {
       ...deps,

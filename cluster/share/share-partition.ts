@@ -167,7 +167,9 @@ export class SharePartition implements Synced {
   get #spanMax(): number {
     const { lacksMemory, delays } = this.#context;
     const bytesMax = delays.hold.share.bytes / 2;
-    if (delays.hold.bytes >= bytesMax && this.#delayedBytes * delays.windows >= bytesMax) return 0;
+    // Groups get equal parts, so that one with many partitions cannot shrink the others'.
+    const parts = delays.windows.size * (delays.windows.get(this.#sync.groupId) ?? 0);
+    if (delays.hold.bytes >= bytesMax && this.#delayedBytes * parts >= bytesMax) return 0;
     return lacksMemory() ? 1 : this.#settings.recordLocksMax;
   }
 
@@ -508,7 +510,11 @@ export class SharePartition implements Synced {
     const { hold, delays } = this.#context;
     hold.add(bytes - this.#bytes);
     delays.hold.add(delayedBytes - this.#delayedBytes);
-    delays.windows += Math.sign(delayedBytes) - Math.sign(this.#delayedBytes);
+    const { groupId } = this.#sync;
+    const windows =
+      (delays.windows.get(groupId) ?? 0) + Math.sign(delayedBytes) - Math.sign(this.#delayedBytes);
+    if (windows > 0) delays.windows.set(groupId, windows);
+    else delays.windows.delete(groupId);
     this.#bytes = bytes;
     this.#delayedBytes = delayedBytes;
   }

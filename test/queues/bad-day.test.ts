@@ -290,6 +290,19 @@ it("one group's delayed jobs leave memory for the other groups", async () => {
   await queue.accepted(1, 5_000);
 });
 
+it("a group with many partitions does not shrink another's room for delayed jobs", async () => {
+  const queue = await open(numbered(200), 1, { "ottla.memory.budget.bytes": 2 ** 23 });
+  const postpone = (): Promise<never> => Promise.reject(retryAfter(3_600_000));
+  let isDone = false;
+  queue.start({ eachRecord: ({ value }) => (isDone ||= String(value) === "new") || postpone() });
+  await queue.cluster.run(queue.cluster.admin.createTopics([{ name: "bulk", partitions: 16 }]));
+  for (let partition = 0; partition < 16; partition++) await queue.send("bulk", partition, numbered(150));
+  queue.start({ eachRecord: postpone }, { ...readerOf("bulk"), groupId: "bulk" });
+  await queue.world.runFor(10_000);
+  await queue.add(["new"]);
+  await queue.until(() => isDone, 5_000);
+});
+
 describe("a running job", () => {
   /** Starts two workers, one of which stays free. Returns the offsets that have started. */
   async function startLongJobs(queue: Queue, jobMs: number): Promise<string[]> {
