@@ -161,6 +161,8 @@ it("counts the progress of release 0.5, and keeps each team out of the others'",
   await bury("red", "a");
   const red = await fixture.addTeam("red", "worker:red,redrive");
   expect(await red.out("group describe red")).toContain("red-dlq: unknown (cannot check");
+  // The administrator's command must not end the doubt when the team runs it.
+  expect((await red.run("group redrive red --limit 0 --execute")).code).toBe(1);
   expect(await follow((await red.run("group redrive red --execute")).err)).toBe(1);
   expect(await textsIn("red")).toEqual([]);
   await red.out("group redrive red --execute");

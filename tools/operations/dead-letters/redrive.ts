@@ -105,8 +105,8 @@ export async function redrive(access: ClusterAccess, options: RedriveOptions): P
     try {
       const unread = stretches[at]!;
       if (unread instanceof Error) throw unread;
-      await run.plan(unread, result);
-      if (sender !== null && result.problems.length === 0) await run.send(sender, unread, result);
+      const maySave = await run.plan(unread, result);
+      if (sender !== null && maySave && result.problems.length === 0) await run.send(sender, unread, result);
     } catch (error) {
       result.problems.push(messageOf(error));
     }
@@ -145,10 +145,12 @@ class Redrive implements Disposable {
     this.#originals.close();
   }
 
-  async plan(stretches: readonly Unread[], result: RedriveResult): Promise<void> {
+  /** False if no bookmark may be saved, because it would end a doubt that nobody was asked about. */
+  async plan(stretches: readonly Unread[], result: RedriveResult): Promise<boolean> {
     const { to, limit, force, signal, execute, onWarning, onObjection } = this.#options;
     const origins = new Set<string>();
     let hasKeys = false;
+    let hasLetters = false;
     for (const unread of stretches) {
       const name = `${unread.topic}-${unread.partition}`;
       const { inDoubt } = unread.bookmark;
@@ -160,8 +162,9 @@ class Redrive implements Disposable {
       }
       for await (const [, letter] of this.#backlog.read(unread)) {
         signal?.throwIfAborted();
-        if (result.letters === limit) break;
         if (letter === null) continue;
+        hasLetters = true;
+        if (result.letters === limit) break;
         const content = await this.#contentOf(letter);
         if (content !== null) {
           hasKeys ||= content.key !== null;
@@ -170,20 +173,22 @@ class Redrive implements Disposable {
         } else if (!execute) this.#reportLost(unread, letter, result);
       }
     }
-    if (origins.size === 0) return;
-    result.to.push(...(to === undefined ? origins : [to]));
     const object = (text: string, alternative = ""): void => {
       if (onObjection) onObjection(text);
       else if (force) onWarning(text);
       else result.problems.push(`${text}. Add --force to accept that${alternative}`);
     };
     const doubt = await this.#backlog.doubt();
+    if (doubt !== null && !hasLetters) return false;
     if (doubt !== null) object(doubt);
+    if (origins.size === 0) return true;
+    result.to.push(...(to === undefined ? origins : [to]));
     for (const { name, partitions } of await this.#access.admin.describeTopics(result.to)) {
       this.#partitionCounts.set(name, partitions.length);
       for (const text of await this.#objectionsTo(name, { topics: [...origins], hasKeys }))
         object(text, ", or choose another topic with --to");
     }
+    return true;
   }
 
   async #objectionsTo(topic: string, { topics: origins, hasKeys }: Origins): Promise<string[]> {
