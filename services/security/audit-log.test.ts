@@ -77,16 +77,20 @@ test("a flood of one kind is cut short, and does not crowd out the others", () =
   ]);
 });
 
-test("routine changes are counted for ten minutes, and never dropped", async () => {
+test("routine changes are counted for ten minutes, and one user cannot crowd out others'", async () => {
   const { audit, lines, pass } = fixture(inFile);
   for (let commit = 0; commit < 100; commit++) {
     audit.add(change("x"), true);
     await pass(5_000);
   }
   for (let group = 0; group < 2_100; group++) audit.add(change(String(group)), true);
+  audit.add({ ...change("reset"), principal: "User:other" }, true);
   await pass(101_000);
   expect(lines().filter(({ what }) => what === "x")).toMatchObject([{ count: 1 }, { count: 99 }]);
-  expect(lines()).toHaveLength(2_102);
+  expect(lines().filter(({ what }) => what === "reset")).toHaveLength(1);
+  const unlisted = lines().filter(({ what }) => /than can be listed/.test(String(what)));
+  expect(unlisted).toMatchObject([{ count: 1 }, { count: 100 }]);
+  expect(lines()).toHaveLength(2_004);
 });
 
 test("a full file is renamed", async () => {

@@ -3,7 +3,7 @@
 // Clients decide how many events there are, so everything is bounded. The first occurrence of an event is
 // written in the same turn; its repeats are counted, and written as one line when the interval ends. Each
 // kind has its own budget of distinct events per interval, so failed logins cannot crowd out denials. Changes
-// are never dropped, and only routine ones are counted.
+// are never dropped. Only routine ones are counted, with a budget for each principal.
 //
 // The file is opened for each turn's events, so it follows whatever renames, deletes or truncates it. It is
 // not synced: a power cut may lose its last lines.
@@ -32,8 +32,9 @@ interface AuditLogOptions {
   readonly fileBytesMax: number;
 }
 
-/** The events of one kind in the current interval. */
+/** The events of one kind, or the routine changes of one principal, in the current interval. */
 interface Tally {
+  readonly kind: Kind;
   readonly seen: Map<string, { readonly event: AuditEvent; repeats: number }>;
   dropped: number;
   readonly timer: Timer;
@@ -54,7 +55,7 @@ export function openAudit(
 export class AuditLog implements Audit {
   readonly #options: AuditLogOptions;
   readonly #log: Log;
-  readonly #tallies = new Map<Kind, Tally>();
+  readonly #tallies = new Map<string, Tally>();
   #unwritten: Entry[] = [];
   #hasFailed = false;
   #isClosed = false;
@@ -81,14 +82,19 @@ export class AuditLog implements Audit {
       this.#write({ ...event, count: 1 });
       return;
     }
-    const tally = this.#tallies.get(event.kind) ?? this.#beginInterval(event.kind);
+    const name = event.kind === "change" ? `change ${event.principal}` : event.kind;
+    const tally = this.#tallies.get(name) ?? this.#beginInterval(name, event.kind);
     const key = JSON.stringify(event);
-    const earlier = tally.seen.get(key);
-    const isFull = tally.seen.size >= distinctPerKindMax;
+    if (tally.seen.size < distinctPerKindMax || tally.seen.has(key)) this.#count(tally, key, event);
+    else if (event.kind !== "change") tally.dropped++;
+    else this.#count(tally, "", { ...event, what: "made more routine changes than can be listed" });
+  }
+
+  #count({ seen }: Tally, key: string, event: AuditEvent): void {
+    const earlier = seen.get(key);
     if (earlier !== undefined) earlier.repeats++;
-    else if (isFull && event.kind !== "change") tally.dropped++;
     else {
-      if (!isFull) tally.seen.set(key, { event, repeats: 0 });
+      seen.set(key, { event, repeats: 0 });
       this.#write({ ...event, count: 1 });
     }
   }
@@ -96,23 +102,23 @@ export class AuditLog implements Audit {
   /** Writes the repeats that were counted so far. */
   close(): void {
     if (this.#isClosed) return;
-    for (const kind of this.#tallies.keys()) this.#endInterval(kind);
+    for (const name of this.#tallies.keys()) this.#endInterval(name);
     this.#flush();
     this.#isClosed = true;
   }
 
-  #beginInterval(kind: Kind): Tally {
+  #beginInterval(name: string, kind: Kind): Tally {
     const ms = kind === "change" ? routineIntervalMs : intervalMs;
-    const timer = this.#options.env.clock.after(ms, () => this.#endInterval(kind));
-    const tally: Tally = { seen: new Map(), dropped: 0, timer };
-    this.#tallies.set(kind, tally);
+    const timer = this.#options.env.clock.after(ms, () => this.#endInterval(name));
+    const tally: Tally = { kind, seen: new Map(), dropped: 0, timer };
+    this.#tallies.set(name, tally);
     return tally;
   }
 
-  #endInterval(kind: Kind): void {
-    const { seen, dropped, timer } = this.#tallies.get(kind)!;
+  #endInterval(name: string): void {
+    const { kind, seen, dropped, timer } = this.#tallies.get(name)!;
     timer.cancel();
-    this.#tallies.delete(kind);
+    this.#tallies.delete(name);
     for (const { event, repeats } of seen.values())
       if (repeats > 0) this.#write({ ...event, count: repeats });
     if (dropped > 0) this.#write({ kind: "dropped", of: kind, count: dropped });
