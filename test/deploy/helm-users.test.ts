@@ -186,5 +186,10 @@ describe("least privilege in the chart", options, () => {
     ];
     writeFileSync(at("wanted"), rules.join("\n"));
     expect(await asAdmin(`acl plan ${at("wanted")}`)).toBe("the ACLs are up to date\n");
+
+    // The operator's own user has the name that the chart would use.
+    await asAdmin("user add events-ottla-mirror");
+    await runJob({ ...chosen, connect, mirror: {} });
+    expect(await asAdmin("user list")).toContain("events-ottla-mirror");
   });
 });

@@ -1,5 +1,5 @@
 // entry: makes the users of Connect, the console and the mirror match the release. USERS is JSON: for each
-// name, its password file and its rules as in an ACL file, or null if that user is not needed any more.
+// name, its password file and its rules as in an ACL file, which are null if that user is not needed any more.
 // Every step can be repeated, so Kubernetes simply restarts the script after a failure. It passes
 // --force, because it is fine if only the admin can change ACLs afterwards.
 import { spawnSync } from "node:child_process";
@@ -27,9 +27,11 @@ function setRights(name, rules) {
   );
 }
 
+const logsIn = (name, file) => run("whoami", `--user=${name}`, `--password-file=${file}`).status === 0;
+
 /** A password that works is left alone, because a new salt could fail a login that is in progress. */
 function setPassword(name, file, exists) {
-  if (exists && run("whoami", `--user=${name}`, `--password-file=${file}`).status === 0) return;
+  if (exists && logsIn(name, file)) return;
   ottla("user", exists ? "password" : "add", name, `--new-password-file=${file}`);
   console.log(`${name}: its password is set`);
 }
@@ -37,11 +39,14 @@ function setPassword(name, file, exists) {
 try {
   const existing = JSON.parse(ottla("user", "list", "--json")).map(({ name }) => name);
   for (const [name, user] of Object.entries(JSON.parse(process.env.USERS))) {
-    if (user !== null) {
+    if (user.rules !== null) {
       // The rights come first, so that a pod that can log in can also work.
       setRights(name, user.rules);
       setPassword(name, user.passwordFile, existing.includes(name));
-    } else if (existing.includes(name)) console.log(ottla("user", "delete", name, "--force").trim());
+    } else if (existing.includes(name) && logsIn(name, user.passwordFile)) {
+      // Only the release's password shows that the user is not the operator's own.
+      console.log(ottla("user", "delete", name, "--force").trim());
+    }
   }
 } catch (error) {
   console.error(error.message);

@@ -7,13 +7,13 @@ users are ready.
 {{- $named := list }}
 {{- range $part, $rules := include "ottla.rights" . | fromYaml }}
 {{- $values := default dict (get $.Values $part) }}
-{{- $user := dict "passwordFile" (print "/var/run/ottla/users/" $part) "rules" $rules }}
 {{- $isNeeded := and (not (empty $values.enabled)) (empty $values.user) }}
-{{- $_ := set $users (printf "%s-%s" (include "ottla.fullname" $) $part) (ternary $user nil $isNeeded) }}
+{{- $user := dict "passwordFile" (print "/var/run/ottla/users/" $part) "rules" (ternary $rules nil $isNeeded) }}
+{{- $_ := set $users (printf "%s-%s" (include "ottla.fullname" $) $part) $user }}
 {{- $named = append $named (default "" $values.user) }}
 {{- end }}
 {{- /* A user that the values name is the operator's, whatever it is called. */}}
-{{- range $named }}{{ if not (get $users .) }}{{ $_ := unset $users . }}{{ end }}{{ end -}}
+{{- range $named }}{{ if not (dig . "rules" nil $users) }}{{ $_ := unset $users . }}{{ end }}{{ end -}}
 metadata:
   labels:
     {{- include "ottla.labels" . | nindent 4 }}
