@@ -31,6 +31,8 @@ const stalledSweeps = { waitedFor: 10, short: 60 };
 const progressBytes = 16 * 1024;
 /** Commits and fetches for thousands of partitions count as small too. */
 const smallControlBytes = 1024 * 1024;
+/** One read from a socket can complete this much. The budget cannot limit it, so nobody should wait for it. */
+const oneReadBytes = 512 * 1024;
 
 type IncompleteFrame = Pick<FrameSplitter, "announcedBytes" | "pendingBytes" | "pendingApiKey">;
 
@@ -108,7 +110,8 @@ export class ConnectionMemory {
     // A turn that came now would reserve memory for a socket that is not read.
     this.#stopWaiting();
     const { slowSenders } = this.#shares;
-    if (slowSenders.available >= this.#requests.bytes) this.#requests.moveTo(slowSenders);
+    if (this.#requests.bytes <= Math.max(oneReadBytes, slowSenders.available))
+      this.#requests.moveTo(slowSenders);
   }
 
   /** Reserves memory or queues for it, so it must be called only if nothing else pauses the socket. */

@@ -128,7 +128,7 @@ it.each(Object.keys(noises) as (keyof typeof noises)[])(
 
 it("a quota delays no other client of its user, and no other user however many are throttled", async () => {
   const made = await fixture();
-  for (let n = 0; n < 40; n++) await noises.throttled(made, n < 20 ? "red" : `team-${n % 5}`);
+  for (let n = 0; n < 100; n++) await noises.throttled(made, n < 20 ? "red" : `team-${n % 5}`);
   for (const user of ["red", "blue"]) expect(await made.isWrittenAtOnce(user, 1_000_000)).toBe(true);
 });
 
