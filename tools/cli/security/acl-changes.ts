@@ -3,8 +3,13 @@ import type { Admin } from "../../../client/index.ts";
 import type { Acl, AclFilter } from "../../../proto/security/acl.ts";
 import { aclLines } from "../../../proto/security/acl-text.ts";
 import { roleHelp } from "../../../proto/security/roles.ts";
-import { aclsIfAny, grantWarnings, unknownUserNote } from "../../operations/access/access-calls.ts";
-import { leavesOnlySuperUsers } from "../../operations/access/acl-checks.ts";
+import {
+  aclsIfAny,
+  grantWarnings,
+  openWarnings,
+  unknownUserNote,
+} from "../../operations/access/access-calls.ts";
+import { aclsAfter, leavesOnlySuperUsers } from "../../operations/access/acl-checks.ts";
 import type { AclFile, AclPlan } from "../../operations/access/acl-file.ts";
 import { progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -33,9 +38,14 @@ export async function noteUnknownUser(admin: Admin, name: string): Promise<void>
   if (note !== null) progress(visible(`note: ${note}`));
 }
 
-/** `acls` are those of the cluster after the change. */
-export async function warnAbout(admin: Admin, wanted: AclFile, acls: readonly Acl[]): Promise<void> {
-  (await grantWarnings(admin, wanted, acls)).forEach(warn);
+export async function warnAbout(
+  admin: Admin,
+  wanted: AclFile,
+  existing: readonly Acl[],
+  plan: AclPlan,
+): Promise<void> {
+  (await openWarnings(admin, existing, plan)).forEach(warn);
+  (await grantWarnings(admin, wanted, aclsAfter(existing, plan))).forEach(warn);
 }
 
 export const forceHelp = "even if only super users can change ACLs afterwards";

@@ -5,7 +5,7 @@ import { errorInFile } from "../../../base/formats/format-error.ts";
 import type { Acl } from "../../../proto/security/acl.ts";
 import { parsePrincipal } from "../../../proto/security/acl-text.ts";
 import { changeAcls } from "../../operations/access/access-calls.ts";
-import { aclsAfter, checkCanMatch } from "../../operations/access/acl-checks.ts";
+import { checkCanMatch } from "../../operations/access/acl-checks.ts";
 import { type AclFile, parseAclFile, planAcls } from "../../operations/access/acl-file.ts";
 import { type ConnectionFlags, withAdmin, withReader } from "../options/options.ts";
 import { print, printJson, progress } from "../output/print.ts";
@@ -46,7 +46,7 @@ export async function plan(paths: string[], options: FileOptions): Promise<void>
   await withReader(options, async (admin) => {
     const existing = await readAcls(admin);
     const changes = planAcls(wanted.acls, existing.filter(wanted.has));
-    await warnAbout(admin, wanted, aclsAfter(existing, changes));
+    await warnAbout(admin, wanted, existing, changes);
     const lines = changeLines(changes);
     if (options.json) printJson(changes);
     else print(lines.length === 0 ? "the ACLs are up to date" : lines.join("\n"));
@@ -65,7 +65,7 @@ export async function apply(paths: string[], options: FileOptions): Promise<void
     const changes = { missing, extra: options.delete ? extra : [] };
     const kept = options.delete ? [] : extra;
     if (!options.force) checkNoLockOut(existing, changes);
-    await warnAbout(admin, wanted, aclsAfter(existing, changes));
+    await warnAbout(admin, wanted, existing, changes);
     await changeAcls(admin, changes);
     if (options.json) return printJson({ added: missing, removed: changes.extra, kept });
     print(changeLines(changes).join("\n") || "nothing was changed");

@@ -84,7 +84,7 @@ export async function learn(name: string | undefined, options: LearnOptions): Pr
         const remedy = 'add --exact, or save the lines, edit them and run "ottla acl apply"';
         throw new ClusterFailure([...beyond.map(visible), `nothing was added; ${remedy}`].join("\n"));
       }
-      await warnAbout(admin, { acls, roles: [] }, existing);
+      await warnAbout(admin, { acls, roles: [] }, existing, { missing, extra: [] });
       await changeAcls(admin, { missing, extra: [] });
       progress(`added ${countOfAcls(missing.length)}`);
     });

@@ -162,7 +162,7 @@ async function add(
     const existing = await readAcls(admin);
     const changes = { missing: aclsWithout(wanted.acls, existing), extra: [] };
     if (!options.force) checkNoLockOut(existing, changes);
-    await warnAbout(admin, wanted, aclsAfter(existing, changes));
+    await warnAbout(admin, wanted, existing, changes);
     if (principal.startsWith("User:")) await noteUnknownUser(admin, principal.slice("User:".length));
     await changeAcls(admin, changes);
     if (options.json) printJson({ added: changes.missing });

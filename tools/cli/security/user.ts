@@ -9,13 +9,7 @@ import type { Acl } from "../../../proto/security/acl.ts";
 import { aclLines } from "../../../proto/security/acl-text.ts";
 import { type ScramMechanism, scramMechanismCodes } from "../../../proto/security/scram-credential.ts";
 import { aclsIfAny, changeAcls, mechanismsOf } from "../../operations/access/access-calls.ts";
-import {
-  aclsAfter,
-  aclsOfRoles,
-  aclsOfUser,
-  checkCanMatch,
-  checkUserName,
-} from "../../operations/access/acl-checks.ts";
+import { aclsOfRoles, aclsOfUser, checkCanMatch, checkUserName } from "../../operations/access/acl-checks.ts";
 import { aclsWithout } from "../../operations/access/acl-file.ts";
 import { connectionArguments, connectionOf } from "../options/connection.ts";
 import {
@@ -163,7 +157,7 @@ async function add(text: string, options: AddOptions): Promise<void> {
     const existing = wanted.acls.length > 0 ? await readAcls(admin) : await aclsIfAny(admin);
     if (existing === null) warn("the cluster has no authorizer, so every user may do everything");
     const changes = { missing: aclsWithout(wanted.acls, existing ?? []), extra: [] };
-    await warnAbout(admin, wanted, aclsAfter(existing ?? [], changes));
+    await warnAbout(admin, wanted, existing ?? [], changes);
     const own = (existing ?? []).filter((acl) => acl.principal === principal);
     for (const line of aclLines(aclsWithout(own, wanted.acls))) warn(`an existing ACL also applies: ${line}`);
     // The login comes last: if the command fails before that, it can simply be run again.

@@ -7,7 +7,7 @@ import { aclLine, sortedAcls } from "../../../proto/security/acl-text.ts";
 import { Authorizer } from "../../../proto/security/authorizer.ts";
 import { roleWarnings } from "../../../proto/security/roles.ts";
 import type { ScramMechanism } from "../../../proto/security/scram-credential.ts";
-import { typicalAccess } from "./acl-checks.ts";
+import { openResourceWarnings, typicalAccess } from "./acl-checks.ts";
 import type { AclFile, AclPlan } from "./acl-file.ts";
 import { type AuthorizerSettings, authorizerSettings, brokerSettingsOf } from "./broker-settings.ts";
 
@@ -62,6 +62,16 @@ export async function unknownUserNote(admin: AdminClient, name: string): Promise
   if (users.length === 0 || users.some((user) => user.name === name)) return null;
   const unless = "that is fine if it logs in with a certificate, a token or a JAAS file";
   return `there is no user ${JSON.stringify(name)}; ${unless}`;
+}
+
+/** The resources that the change closes or opens, if the cluster has allow.everyone.if.no.acl.found. */
+export async function openWarnings(
+  admin: AdminClient,
+  existing: readonly Acl[],
+  plan: AclPlan,
+): Promise<string[]> {
+  const open = openResourceWarnings(existing, plan);
+  return open.length > 0 && (await readAuthorizerSettings(admin)).allowIfNoAcl ? open : [];
 }
 
 /** Where new ACLs give more or less than they seem to. `acls` are those of the cluster after the change. */

@@ -7,6 +7,7 @@ import {
   aclsIfAny,
   grantWarnings,
   mechanismsOf,
+  openWarnings,
   readAuthorizerSettings,
   unknownUserNote,
 } from "../../../operations/access/access-calls.ts";
@@ -18,7 +19,6 @@ import {
   checkCanMatch,
   leavesOnlySuperUsers,
   locksOut,
-  openResourceWarnings,
   removalWarnings,
 } from "../../../operations/access/acl-checks.ts";
 import { type AclPlan, aclsWithout } from "../../../operations/access/acl-file.ts";
@@ -103,9 +103,7 @@ export class Planner {
   }
 
   async #plan(existing: readonly Acl[], acls: AclPlan, notes: readonly string[]): Promise<Plan> {
-    const open = openResourceWarnings(existing, acls);
-    const allowsIfNoAcl = open.length > 0 && (await readAuthorizerSettings(this.admin)).allowIfNoAcl;
-    const warnings = [...(allowsIfNoAcl ? open : []), ...notes];
+    const warnings = [...(await openWarnings(this.admin, existing, acls)), ...notes];
     const lockOut = await this.#lockOut(existing, acls);
     return {
       acls,
