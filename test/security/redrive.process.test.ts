@@ -161,9 +161,10 @@ it("counts the progress of release 0.5, and keeps each team out of the others'",
   await bury("red", "a");
   const red = await fixture.addTeam("red", "worker:red,redrive");
   expect(await red.out("group describe red")).toContain("red-dlq: unknown (cannot check");
-  // The administrator's command must not end the doubt when the team runs it.
+  // Saving a bookmark without sending anything would end the doubt.
   expect((await red.run("group redrive red --limit 0 --execute")).code).toBe(1);
-  expect(await follow((await red.run("group redrive red --execute")).err)).toBe(1);
+  expect((await red.run("group redrive red --execute")).err).toContain("group migrate-redrives --execute");
+  await fixture.out("group redrive red --limit 0 --execute");
   expect(await textsIn("red")).toEqual([]);
   await red.out("group redrive red --execute");
 
@@ -207,6 +208,35 @@ it("lets a login with the ACLs for release 0.5 continue in the shared topic", as
   expect(await textsIn("green")).toEqual(["a"]);
 });
 
+it("migrates all groups' progress at once, after which a new team needs no administrator", async () => {
+  await fixture.run("topic create _ottla_redrives --if-not-exists");
+  const store = (key: string, value: string) =>
+    fixture.cluster.producer().send({ topic: "_ottla_redrives", key, value });
+  for (const name of ["gold", "tin", "lead"]) await createQueue(name);
+  await store("gold-dlq 0 gold", await bury("gold", "sent by 0.5"));
+  await store(
+    "deleted-dlq 0 gone for good",
+    JSON.stringify({ offset: 1, timestamp: 1, refused: [], inDoubt: [] }),
+  );
+  await bury("tin", "a");
+  await fixture.out("group redrive tin --execute");
+  await store("tin-dlq 0 tin", await bury("tin", "sent by 0.5"));
+  const teams = [];
+  for (const name of ["gold", "tin", "lead"])
+    teams.push([name, await fixture.addTeam(name, `worker:${name},redrive`)] as const);
+
+  expect((await teams[0]![1].run("group migrate-redrives --execute")).err).toContain("ask an administrator");
+  expect(await fixture.out("group migrate-redrives")).toMatch(/would copy .*gold, gone for good, tin/);
+  expect(await fixture.out("group migrate-redrives --execute")).toContain("deleted _ottla_redrives");
+  expect(await fixture.out("group migrate-redrives --execute")).toContain("nothing to migrate");
+  for (const [name, team] of teams) {
+    await bury(name, "new");
+    await team.out(`group redrive ${name} --execute`);
+    expect(await textsIn(name)).toEqual(name === "tin" ? ["a", "new"] : ["new"]);
+  }
+  expect(await textsIn("_ottla_redrives-gone_20for_20good")).toHaveLength(2);
+});
+
 it("does not mistake names without ACLs for a right to see all groups", async () => {
   const open = await CommandsFixture.start({ "allow.everyone.if.no.acl.found": true });
   onTestFinished(() => open.stop());
@@ -214,6 +244,8 @@ it("does not mistake names without ACLs for a right to see all groups", async ()
   for (const id of ["web", "print"]) await open.cluster.admin().alterGroupOffsets(id, startOf("news"));
   const headers = { "ottla-error-topic": "news", "ottla-error-partition": "0", "ottla-error-offset": "0" };
   await open.cluster.producer().send({ topic: "news-dlq", value: "a", headers });
+  const closing = await open.run("acl plan", open.write("acls.txt", "w role worker:jobs,redrive"));
+  expect(closing.err).toContain("group:* is open to everyone now");
   await open.addTeam("print", "read group:print", "describe cluster");
   const { err } = await (await open.addTeam("web")).run("group redrive web --execute");
   expect(err).toMatch(/cannot check whether other groups read news.*User:web describe cluster/);

@@ -1,8 +1,9 @@
-// `ottla group redrive`, and the count of dead letters in `ottla group describe`.
+// `ottla group redrive` and `migrate-redrives`, and the count of dead letters in `ottla group describe`.
 import type { Command } from "commander";
 import { onStopSignal } from "../../../base/real/stop-signals.ts";
 import { typedCommand } from "../../../base/shell-command.ts";
 import type { Admin, GroupLag } from "../../../client/index.ts";
+import { sharedRedriveTopic } from "../../../proto/security/redrive-names.ts";
 import type { ClusterAccess, LetterCount } from "../../operations/dead-letters/backlog.ts";
 import { connectionOf } from "../options/connection.ts";
 import {
@@ -44,6 +45,11 @@ export function addGroupRedriveCommand(group: Command): void {
       "send them even if other groups get them too, the topic is compacted, or that cannot be checked",
     )
     .action(adminAction(sendBack));
+  withExecute(group.command("migrate-redrives"))
+    .description(
+      "move the redrive progress of release 0.5 to each group's own topic, which its role can read",
+    )
+    .action(adminAction(migrate));
 }
 
 /** The client is loaded on demand, because `ottla start` should not load it. */
@@ -70,6 +76,23 @@ async function sendBack(admin: Admin, groupId: string, flags: RedriveFlags): Pro
     problems.push("some records are lost; set errors.deadletterqueue.copy.record.enable=true to keep copies");
   if (!execute) progress(notExecuted);
   if (problems.length > 0) throw new ClusterFailure(problems.join("\nottla: "));
+}
+
+async function migrate(admin: Admin, flags: ExecuteOptions): Promise<void> {
+  const { migrateProgress } = await import("../../operations/dead-letters/migrate.ts");
+  const execute = isExecuted(flags);
+  const onMoved = (groupId: string): void => progress(`copied the progress of ${visible(groupId)}`);
+  const groups = await migrateProgress(await accessOf(admin, flags), { execute, onMoved });
+  if (flags.json) printJson({ executed: execute, groups: groups ?? [] });
+  else if (groups === null) print("there is nothing to migrate");
+  else if (execute) print(`deleted ${sharedRedriveTopic}`);
+  else
+    print(
+      visible(
+        `would copy the progress of ${groups.join(", ") || "no group"}, and delete ${sharedRedriveTopic}`,
+      ),
+    );
+  if (!execute && groups !== null) progress(notExecuted);
 }
 
 export async function deadLettersOf(

@@ -109,6 +109,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     "ottla group reset billing --topic orders --to-earliest",
     "ottla group reset billing --all-topics --by-duration 1h30m --execute",
   ],
+  "group migrate-redrives": ["ottla group migrate-redrives --execute"],
   "group redrive": ["ottla group redrive billing", "ottla group redrive billing --limit 10 --execute"],
   "group seek": ["ottla group seek billing orders:0 100 --execute"],
   "group remove-members": ["ottla group remove-members billing --all"],

@@ -16,6 +16,7 @@ import {
   merged,
   noBookmark,
   type Progress,
+  parseBookmarkKey,
   readProgress,
 } from "./bookmarks.ts";
 import { type Letter, letterOf } from "./letter.ts";
@@ -106,7 +107,7 @@ export class Backlog implements Disposable {
         if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) existing.push(configured);
       });
     const { own, shared } = await this.progress();
-    for (const [key] of [...entriesOf(own), ...entriesOf(shared)]) names.add(key.split(" ")[0]!);
+    for (const [key] of [...entriesOf(own), ...entriesOf(shared)]) names.add(parseBookmarkKey(key).topic);
     return existing.filter((name) => names.has(name));
   }
 
@@ -115,7 +116,7 @@ export class Backlog implements Disposable {
     const { admin } = this.#access;
     const { groupId } = this.#owner;
     const progress = await this.progress();
-    await checkReadable(this.#access, groupId, progress);
+    checkReadable(groupId, progress);
     const starts = await admin.listOffsets({ topic, at: "earliest" });
     const ends = await admin.listOffsets({ topic, at: "latest", isolation: "readCommitted" });
     const found: Unread[] = [];

@@ -7,7 +7,6 @@
 // with the ACLs for it, use one topic for all groups. A redrive reads and writes both as far as they exist
 // and it may, and copies the group's part of the shared one for the logins that may not.
 import type { ClientEnv } from "../../../base/ports/env.ts";
-import { typedCommand } from "../../../base/shell-command.ts";
 import type { AdminClient } from "../../../client/admin/admin.ts";
 import { hasBrokerCode, hasClientCode } from "../../../client/errors.ts";
 import type { ConnectionConfig } from "../../../client/options/connection-options.ts";
@@ -45,6 +44,11 @@ export const noBookmark: Bookmark = { offset: -1, timestamp: -1, refused: [], in
 export const bookmarkKey = (groupId: string, { topic, partition }: TopicPartition): string =>
   `${topic} ${partition} ${groupId}`;
 
+export function parseBookmarkKey(key: string): { topic: string; groupId: string } {
+  const [topic = "", , ...group] = key.split(" ");
+  return { topic, groupId: group.join(" ") };
+}
+
 /** Marks that the group's topic has everything that the shared one had. */
 export const copiedKey = (groupId: string): string => bookmarkKey(groupId, { topic: "", partition: -1 });
 
@@ -56,7 +60,7 @@ async function readEntries(access: ClusterAccess, topic: string, groupId: string
   try {
     await admin.describeTopics([topic]);
     const all = await readTable({ env, connection, topic, consumer: { isolation: "readCommitted" } });
-    return new Map([...all].filter(([key]) => key.split(" ").slice(2).join(" ") === groupId));
+    return new Map([...all].filter(([key]) => parseBookmarkKey(key).groupId === groupId));
   } catch (error) {
     if (hasClientCode(error, "UNKNOWN_TOPIC")) return "missing";
     if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED")) return "denied";
@@ -77,15 +81,11 @@ export async function readProgress(access: ClusterAccess, groupId: string): Prom
 }
 
 /** Rejects if both topics are denied: letters would otherwise pass for unsent. */
-export async function checkReadable(
-  access: ClusterAccess,
-  groupId: string,
-  { own, shared }: Progress,
-): Promise<void> {
+export function checkReadable(groupId: string, { own, shared }: Progress): void {
   if (own !== "denied" || shared !== "denied") return;
   throw new Error(
-    "this login may not read which letters have been sent back. Give it the role worker, or consumer with " +
-      `failure-topics, or run ${await grantOfProgress(access, groupId)}`,
+    "this login may not read which letters have been sent back. Give it the role worker, consumer with " +
+      `failure-topics, or read on the dead letters and on topic:${redriveTopicOf(groupId)}`,
   );
 }
 
@@ -96,13 +96,12 @@ export async function doubtAbout(
   { own, shared }: Progress,
 ): Promise<string | null> {
   if (entriesOf(own).size + entriesOf(shared).size > 0 || ![own, shared].includes("denied")) return null;
-  const copy = `ottla group redrive ${typedCommand([groupId])} --limit 0 --execute`;
   const [topic, remedy] =
     own === "denied"
       ? [redriveTopicOf(groupId), `To allow the check, run ${await grantOfProgress(access, groupId)}`]
       : [
           sharedRedriveTopic,
-          `An administrator can copy the group's part with \`${copy}\`, which sends nothing`,
+          "An administrator can end this for all groups with `ottla group migrate-redrives --execute`",
         ];
   return (
     `cannot check which letters have been sent back, because this login may not read ${topic}. ${remedy}. ` +

@@ -75,13 +75,13 @@ export async function redrive(access: ClusterAccess, options: RedriveOptions): P
       : `there is no group ${groupId} with a`;
     throw new Error(`${reason} dead-letter topic; name one with --from`);
   }
-  await checkReadable(access, groupId, await known.progress());
+  checkReadable(groupId, await known.progress());
   await using sender = execute ? new Sender(access, groupId) : null;
   await sender?.takeOver();
   // Another run may have moved the bookmarks until now.
   using backlog = new Backlog(access, owner);
   const progress = await backlog.progress();
-  await checkReadable(access, groupId, progress);
+  checkReadable(groupId, progress);
   if (progress.own === "denied" && (await backlog.doubt()) === null)
     options.onWarning(
       "this login uses the progress that all groups share, and does not see what logins with the group's " +
@@ -207,7 +207,7 @@ class Redrive implements Disposable {
     const own = visible.find((one) => one.groupId === groupId)?.topics ?? [];
     const foreign = to === undefined ? [] : origins.filter((origin) => !own.includes(origin));
     const unchecked = async (question: string, right: Right, risk: string): Promise<string> =>
-      `cannot check whether ${question}. To allow the check, run ` +
+      `cannot check whether ${question}. To allow the check, add the option redrive to the role, or run ` +
       `${await grantCommand(this.#access, right)}. Without it, ${risk}`;
     return [
       foreign.length > 0 &&

@@ -87,6 +87,11 @@ export class Sender implements AsyncDisposable {
       );
   }
 
+  /** True if `prepare` has chosen the group's own topic. */
+  get savesOwn(): boolean {
+    return this.#topics.includes(redriveTopicOf(this.#groupId));
+  }
+
   /** Creates the topic if it is missing. */
   async #isWritable(name: string, table: Progress["own"]): Promise<boolean> {
     if (table === "denied") return false;
@@ -119,7 +124,7 @@ export class Sender implements AsyncDisposable {
     const batch: [number, Outgoing][] = [];
     let bytes = 0;
     const save = (): Promise<void> =>
-      this.#save(unread, { offset, timestamp, refused: [...refused], inDoubt: [...inDoubt] });
+      this.save(unread, { offset, timestamp, refused: [...refused], inDoubt: [...inDoubt] });
     const flush = async (): Promise<void> => {
       if (batch.length > 0) await save();
       bytes = 0;
@@ -150,7 +155,7 @@ export class Sender implements AsyncDisposable {
     if (unread.start < unread.end || unread.isReplaced || unread.isMerged) await flush();
   }
 
-  #save(partition: TopicPartition, bookmark: Bookmark): Promise<void> {
+  save(partition: TopicPartition, bookmark: Bookmark): Promise<void> {
     return this.#write([[bookmarkKey(this.#groupId, partition), JSON.stringify(bookmark)]]);
   }
 
