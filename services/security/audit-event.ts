@@ -26,6 +26,8 @@ export type AuditEvent = Origin &
         readonly what: string;
         /** Absent for requests over HTTP. */
         readonly clientId?: string;
+        /** Only for routine changes: tells a broker's connections apart. */
+        readonly connection?: number;
         /** Only for the schema registry. */
         readonly result?: string;
       }

@@ -220,6 +220,17 @@ test.each(Object.entries(cases))("%s names its user and its resource", async (ap
   expect(JSON.stringify(cluster.log)).not.toContain("hunter2");
 });
 
+test("each run of a command that resets offsets has its own event", async () => {
+  await cluster.createTopic("replayed", { partitions: 1, replicationFactor: 1 });
+  const before = eventsOf("OffsetCommit").length;
+  for (const _ of [1, 2]) {
+    await using own = new Admin(cluster.connection);
+    for (const offset of [0, 0])
+      await own.alterGroupOffsets("replays", [{ topic: "replayed", partition: 0, offset }]);
+  }
+  expect(eventsOf("OffsetCommit")).toHaveLength(before + 2);
+});
+
 test("a group's members commit and leave without events", async () => {
   await cluster.createTopic("work", { partitions: 1, replicationFactor: 1 });
   await cluster.producer().send({ topic: "work", value: "job" });

@@ -15,7 +15,7 @@ async function recorded(name: ServedApiName, body: object, outcome: object) {
   const request = decodeMessage(schema, apiVersion, encodeMessage(schema, apiVersion, body));
   const add = vi.fn();
   const handle = async () => (outcome instanceof Error ? Promise.reject(outcome) : outcome);
-  const context = { principal: "User:a", clientHost: "/::1", apiVersion } as RequestContext;
+  const context = { principal: "User:a", clientHost: "/::1", apiVersion, signal: {} } as RequestContext;
   const [settled] = await Promise.allSettled([recordingChanges(name, handle, { add })(request, context)]);
   expect(settled.status === "fulfilled" ? settled.value : settled.reason).toBe(outcome);
   return add.mock.calls.map(([{ what }, isRoutine]) => (isRoutine ? `routine: ${what}` : what));

@@ -191,6 +191,13 @@ export function recordingChanges(api: ServedApiName, handle: Operation, audit: A
   if (!isRecorded(api)) return handle;
   const counts = onlyIf[api as RecordedApi] as ((request: unknown) => boolean) | undefined;
   const changesOf = changesBy[api === "Metadata" ? "CreateTopics" : (api as keyof typeof changesBy)];
+  // Repeats are counted by connection, so each run of a command that resets offsets has its own event.
+  const numbers = new WeakMap<object, number>();
+  let lastNumber = 0;
+  const numberOf = (connection: object): number => {
+    if (!numbers.has(connection)) numbers.set(connection, ++lastNumber);
+    return numbers.get(connection)!;
+  };
   return (request, context) => {
     if (counts?.(request) === false || (request as { validateOnly?: boolean }).validateOnly)
       return handle(request, context);
@@ -203,8 +210,10 @@ export function recordingChanges(api: ServedApiName, handle: Operation, audit: A
       if (hasTimedOut && doubts.length === 0)
         changes.push("unknown: the request timed out, and may still take effect");
       const host = hostOf(context);
+      const isRoutine = api === "OffsetCommit";
+      const origin = isRoutine ? { connection: numberOf(context.signal) } : {};
       for (const what of changes)
-        audit.add({ kind: "change", principal, host, api, what, clientId, listener }, api === "OffsetCommit");
+        audit.add({ kind: "change", principal, host, api, what, clientId, listener, ...origin }, isRoutine);
     };
     if (api === "Metadata")
       return handle(request, { ...context, onCreation: (topics) => record({ topics }) });
