@@ -31,7 +31,7 @@ const stalledSweeps = { waitedFor: 10, short: 60 };
 const progressBytes = 16 * 1024;
 /** Commits and fetches for thousands of partitions count as small too. */
 const smallControlBytes = 1024 * 1024;
-/** One read from a socket can complete this much. The budget cannot limit it, so nobody should wait for it. */
+/** One read from a socket can complete this much. The budget cannot limit it, so nobody waits for it. */
 const oneReadBytes = 512 * 1024;
 
 type IncompleteFrame = Pick<FrameSplitter, "announcedBytes" | "pendingBytes" | "pendingApiKey">;
