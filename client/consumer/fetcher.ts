@@ -40,6 +40,8 @@ const partialWaitMs = 50;
 const interimFetchesMax = 10;
 /** How long a closing consumer tries to close its fetch sessions. Brokers drop the others by themselves. */
 const closeSessionsMs = 250;
+/** How often a member that is cut off from its group checks whether it may fetch again. */
+const cutOffCheckMs = 100;
 /** Log a warning after this many consecutive failures of a partition. */
 const failuresToLog = 10;
 
@@ -155,6 +157,11 @@ export class RecordFetcher {
     if (this.#isClosed) return;
     const nowMs = this.#env.clock.monotonicMs();
     this.#watchOverdue(nowMs);
+    // After an outage, a fetch could overtake the heartbeat, and its records would be processed twice.
+    if (this.#check.isCutOff?.()) {
+      this.#timer.atLatest(nowMs + cutOffCheckMs);
+      return;
+    }
     const shares = shareByBroker(this.#readers, {
       rotation: this.#rotation,
       partitionBytes: this.#settings.partitionBytes,

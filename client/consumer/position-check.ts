@@ -44,6 +44,8 @@ export class PositionCheck {
   readonly offsetResetOf: (topic: string) => ConsumerSettings["offsetReset"];
   /** Set by the consumer's group. */
   isMembershipInDoubt: (() => Promise<boolean>) | null = null;
+  /** Set by the consumer's group. While it is true, the partitions may have other owners. */
+  isCutOff: (() => boolean) | null = null;
   readonly #role: ResetRole;
   readonly #env: ClientEnv;
   readonly #cluster: Cluster;

@@ -13,7 +13,7 @@ import {
   lookUpCoordinator,
 } from "../cluster/coordinators.ts";
 import type { RequestBody, RequestOptions } from "../connection/connection.ts";
-import { asError, brokerError, ClientError } from "../errors.ts";
+import { asError, brokerError, ClientError, hasClientCode } from "../errors.ts";
 import type { ConnectionOptions } from "../options/connection-options.ts";
 import { Presence } from "./presence.ts";
 
@@ -35,6 +35,8 @@ export class CoordinatorConnection {
   readonly #kind: CoordinatorKind;
   /** If null, the next request looks it up. */
   #coordinator: Promise<Coordinator> | null = null;
+  /** When a request of the membership last succeeded; monotonic. */
+  #confirmedMs = Number.NEGATIVE_INFINITY;
 
   /** `key`: the group id, or the transactional id. */
   constructor(
@@ -54,6 +56,15 @@ export class CoordinatorConnection {
   backoff(): Backoff {
     const { retryBackoffMs: baseMs, retryBackoffMaxMs: maxMs } = this.#options;
     return new Backoff({ baseMs, maxMs }, this.#env.random);
+  }
+
+  /**
+   * True if the session has probably expired, and the last attempt to renew it has reached no broker at all.
+   * Any other outcome ends that, so a member keeps reading while only its coordinator is unavailable.
+   */
+  isCutOff(sessionTimeoutMs: number): boolean {
+    if (!hasClientCode(this.lastProblem, "CLUSTER_UNREACHABLE")) return false;
+    return this.#env.clock.monotonicMs() - this.#confirmedMs >= sessionTimeoutMs;
   }
 
   /** For one membership, which has to close it. */
@@ -103,8 +114,9 @@ export class CoordinatorConnection {
       if (api.key === apis.JoinGroup.key) this.lastProblem = null;
       const response = await connection.request(api, body, options);
       const { errorCode = ErrorCode.NONE } = response as { errorCode?: number };
-      if (purpose === "group")
-        this.lastProblem = routineCodes.includes(errorCode) ? null : brokerError(api.name, errorCode);
+      if (purpose !== "group") return response;
+      this.lastProblem = routineCodes.includes(errorCode) ? null : brokerError(api.name, errorCode);
+      if (this.lastProblem === null) this.#confirmedMs = this.#env.clock.monotonicMs();
       return response;
     } catch (error) {
       if (purpose === "group") this.lastProblem = asError(error);

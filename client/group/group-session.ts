@@ -177,6 +177,7 @@ export class GroupSession {
       lookUp: (queries) => check.lookUp(queries),
     });
     check.isMembershipInDoubt = () => this.#isMembershipInDoubt();
+    check.isCutOff = () => this.#membership !== null && coordinator.isCutOff(settings.sessionTimeoutMs);
     this.#coordinator = coordinator;
     this.#topics = topics;
     this.#starts = starts;

@@ -159,6 +159,35 @@ describe.each(protocols)("a group of the %s protocol", (protocol) => {
     await fixture.close();
   });
 
+  it("fetches nothing after an outage that outlasts its session, until it has rejoined", async () => {
+    const fixture = new GroupFixture(protocol, { partitions: 1 });
+    const one = fixture.read();
+    await fixture.until(() => fixture.cluster.count("Fetch") > 0);
+    fixture.cluster.fault = () => ({ kind: "cutBefore" });
+    await fixture.world.runFor(5_000);
+    fixture.groups.expire("g", one.consumer.groupMetadata().memberId);
+    fixture.write("t", 0, 2);
+    // Fetches would overtake the heartbeat.
+    fixture.cluster.fault = ({ api }) => (api === "FindCoordinator" ? { kind: "delay", ms: 2_500 } : null);
+    await fixture.until(() => fixture.groups.committed("g", "t", 0) === 2);
+    expect(one.log).toContain("!t0");
+    expect(one.seen).toEqual(["t 0 0", "t 0 1"]);
+    await fixture.close();
+  });
+
+  it("resumes reading after such an outage if only its coordinator is still unavailable", async () => {
+    const fixture = new GroupFixture(protocol, { partitions: 1 });
+    const one = fixture.read();
+    await fixture.until(() => share(one) === 1);
+    fixture.cluster.fault = () => ({ kind: "cutBefore" });
+    await fixture.world.runFor(5_000);
+    fixture.write();
+    const body = { coordinators: [{ key: "g", errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }] };
+    fixture.cluster.fault = ({ api }) => (api === "FindCoordinator" ? { kind: "answer", body } : null);
+    await fixture.until(() => one.seen.length === 1);
+    await fixture.close();
+  });
+
   it("finds the new coordinator when the group moved, or its broker crashed", async () => {
     const fixture = new GroupFixture(protocol, { brokers: 2, partitions: 2 });
     const one = fixture.read();
