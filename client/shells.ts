@@ -6,7 +6,7 @@ export type { GroupDescription } from "./admin/group-calls.ts";
 export type { GroupOffset, PartitionLag } from "./admin/group-offsets.ts";
 export type { NewTopic, TopicListing } from "./admin/topic-calls.ts";
 export { Cluster } from "./cluster/cluster.ts";
-export { trustLogin } from "./connection/login-outage.ts";
+export { loginOutageIn, trustLogin } from "./connection/login-outage.ts";
 export { clientTlsOf } from "./connection/open-socket.ts";
 export type { CloseOptions } from "./consumer/call-types.ts";
 export { ConsumerClient } from "./consumer/consumer.ts";

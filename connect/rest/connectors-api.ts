@@ -88,16 +88,17 @@ export class ConnectorsApi {
 
   /** For its own tasks, this worker has a newer time of progress than the status topic. */
   #taskStatus(caller: Caller, connector: string, id: number): object | null {
-    const { state, jobs } = this.#deps.herder;
-    const status = state.statuses.get({ connector, task: id });
+    const { herder } = this.#deps;
+    const status = herder.statusOf({ connector, task: id });
     if (status === null) return null;
-    const lastProgressMs = jobs.get(`${connector}-${id}`)?.metrics?.lastProgressMs ?? status.lastProgressMs;
+    const lastProgressMs =
+      herder.jobs.get(`${connector}-${id}`)?.metrics?.lastProgressMs ?? status.lastProgressMs;
     return { id, ...this.#forCaller(caller, connector, statusFields({ ...status, lastProgressMs })) };
   }
 
   #status(entry: ConnectorEntry, caller: Caller = {}): object {
-    const { statuses, flags } = this.#deps.herder.state;
-    const own = statuses.get({ connector: entry.name, task: null });
+    const { flags } = this.#deps.herder.state;
+    const own = this.#deps.herder.statusOf({ connector: entry.name, task: null });
     if (own === null) throw notFound(`No status found for connector ${entry.name}`);
     const tasks = entry.tasks.flatMap((_task, id) => this.#taskStatus(caller, entry.name, id) ?? []);
     const connector = this.#forCaller(caller, entry.name, statusFields(own));

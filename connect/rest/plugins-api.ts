@@ -1,4 +1,5 @@
 // shell: the routes for the worker itself: its health, plugins, validation and loggers.
+import { loginOutageIn } from "../../client/shells.ts";
 import { withStoredSecrets } from "../config/masked-config.ts";
 import { readConfigObject } from "../config/properties.ts";
 import { definitionsOf, validationResponse } from "../config/validation.ts";
@@ -50,6 +51,12 @@ export class PluginsApi {
     if (herder.silentMs > stuckMs) {
       const message = "Worker was unable to handle this request and may be unable to handle other requests.";
       return { status: 500, body: { status: "unhealthy", message } };
+    }
+    if (herder.absence !== null) {
+      // Probes get 200, because a restart would not help. The route needs no login, so it names no address.
+      const missing = loginOutageIn(herder.absence) ? "the identity provider" : "the group's coordinator";
+      const message = `Worker is out of its group and runs no tasks. It is waiting for ${missing}.`;
+      return ok({ status: "degraded", message });
     }
     const message = "Worker has completed startup and is ready to handle requests.";
     return ok({ status: "healthy", message });

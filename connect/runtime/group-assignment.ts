@@ -190,6 +190,10 @@ export class GroupAssignment {
     return this.#group.generation;
   }
 
+  get absence(): Error | null {
+    return this.#group.absence;
+  }
+
   get hasJoined(): boolean {
     return this.#hasJoined;
   }

@@ -14,7 +14,7 @@ import { orElse } from "../errors.ts";
 import type { Config } from "../options.ts";
 import type { ConfigCommand, ConnectorEntry } from "../state/config-state.ts";
 import { flagRecord } from "../state/flag-table.ts";
-import { topicRecord, type WorkName } from "../state/status-table.ts";
+import { topicRecord, type WorkName, type WorkStatus } from "../state/status-table.ts";
 import { ConnectState } from "./connect-state.ts";
 import { ConnectorJob } from "./connector-job.ts";
 import { GroupAssignment, unitOf } from "./group-assignment.ts";
@@ -109,6 +109,23 @@ export class Herder {
 
   get isReady(): boolean {
     return this.#isOpen && (this.#group?.hasJoined ?? true);
+  }
+
+  /** Why this worker has lost its place in the group, and runs nothing; otherwise null. */
+  get absence(): Error | null {
+    return this.#group?.absence ?? null;
+  }
+
+  /** A worker that is cut off can neither write to the status topic nor read it, so it corrects its copy. */
+  statusOf(work: WorkName): WorkStatus | null {
+    const status = this.state.statuses.get(work);
+    const { absence } = this;
+    if (status === null || absence === null) return status;
+    const { workerId } = this.#deps;
+    const why = `the worker ${workerId} has lost its place in the group: ${absence.message}`;
+    if (status.workerId === workerId && (status.state === "RUNNING" || status.state === "PAUSED"))
+      return { ...status, state: "UNASSIGNED", trace: why };
+    return { ...status, warnings: [...status.warnings, `this status may be outdated, because ${why}`] };
   }
 
   get env(): ClientEnv {

@@ -49,6 +49,8 @@ export class WorkerGroup {
   #isJoinDue = true;
   #isStopped = false;
   #lastResponseMs = 0;
+  /** From `onLost` until the next assignment. */
+  #loss: Error | null = null;
   #running: Promise<void> = Promise.resolve();
 
   constructor(deps: WorkerGroupDeps) {
@@ -61,6 +63,11 @@ export class WorkerGroup {
 
   get generation(): number {
     return this.#generation;
+  }
+
+  /** Why this member has lost its place, or has not regained it yet; otherwise null. */
+  get absence(): Error | null {
+    return this.#loss && (this.#coordinator.lastProblem ?? this.#loss);
   }
 
   start(): void {
@@ -104,6 +111,7 @@ export class WorkerGroup {
   #lose(reason: string): void {
     this.#generation = -1;
     this.#isJoinDue = true;
+    this.#loss = new Error(reason);
     this.#deps.onLost(reason);
   }
 
@@ -162,6 +170,7 @@ export class WorkerGroup {
     const synced = await this.#coordinator.waitingRequest(apis.SyncGroup, body, { timeoutMs });
     const action = actionFor(`sync with group ${groupId}`, synced.errorCode, synced);
     if (action.kind !== "none") return this.#joinAgain(action);
+    this.#loss = null;
     this.#deps.onAssigned(synced.assignment, { id: this.#memberId, leaderId });
     return action;
   }

@@ -9,6 +9,7 @@ import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 
 import { Admin, Producer } from "../../client/index.ts";
 import { Kafka } from "../../client/kafkajs/kafka.ts";
 import { ConnectWorker } from "../../connect/index.ts";
+import { workKey } from "../../connect/state/status-table.ts";
 import { runCommand } from "../process/command.ts";
 import { type SecuredNode, startSecuredNode } from "./secured-node.ts";
 
@@ -105,6 +106,47 @@ it("a Connect task that starts during an outage waits for its end, and does not 
   await using producer = new Producer(node.connection);
   await producer.send({ topic: "orders", value: "second" });
   await expect.poll(() => readFileSync(file, "utf8"), patient).toContain("second");
+}, 200_000);
+
+it("a Connect worker that an outage has cut off from its group reports that, and passes probes", async () => {
+  await using worker = await ConnectWorker.start({
+    settings: {
+      "bootstrap.servers": bootstrap,
+      listeners: "http://127.0.0.1:0",
+      "group.id": "connect",
+      "session.timeout.ms": 6_000,
+      "offset.storage.topic": "group-offsets",
+      "offset.storage.partitions": 1,
+      "status.storage.partitions": 1,
+    },
+    connection: { sasl: { mechanism: "oauthbearer", oauthBearerProvider } },
+    tasks: "here",
+  });
+  const file = node.files.write("lines.txt", "");
+  const config = { name: "lines", "connector.class": "FileStreamSource", topic: "lines", file };
+  await worker.put({ name: "lines", config, initialState: "RUNNING" });
+  const get = async (path: string) => {
+    const response = await fetch(worker.url + path);
+    return { code: response.status, ...((await response.json()) as object) };
+  };
+  const expectReports = async (work: object, health: object): Promise<void> => {
+    const status = () => get("/connectors/lines/status");
+    await expect.poll(status, patient).toMatchObject({ connector: work, tasks: [work] });
+    await expect.poll(() => get("/health"), patient).toMatchObject({ code: 200, ...health });
+  };
+  await expectReports({ state: "RUNNING" }, { status: "healthy" });
+  provider.down.add("/token");
+  await expectReports(
+    { state: "UNASSIGNED", trace: expect.stringContaining("the provider is restarting") },
+    { status: "degraded", message: expect.stringContaining("waiting for the identity provider") },
+  );
+  expect(JSON.stringify(await get("/health"))).not.toContain("127.0.0.1");
+  const ofPeer = { connector: "other", task: null };
+  worker.herder.state.statuses.apply({ key: workKey(ofPeer), value: { state: "RUNNING", worker_id: "b:1" } });
+  const warnings = [expect.stringContaining("may be outdated")];
+  expect(worker.herder.statusOf(ofPeer)).toMatchObject({ state: "RUNNING", warnings });
+  provider.down.clear();
+  await expectReports({ state: "RUNNING" }, { status: "healthy" });
 }, 200_000);
 
 it("a kafkajs consumer restarts until its provider is back", async () => {
