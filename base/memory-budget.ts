@@ -78,6 +78,11 @@ export class MemoryBudget {
     return bytes;
   }
 
+  /** True if more than one principal is connected. */
+  get isShared(): boolean {
+    return this.#principals.size > 1;
+  }
+
   /** Returns the shares as the connections of `principal` see them. Each call needs its `leave`. */
   join(principal: string): ClientShares {
     const { requests, responses, slowSenders, slowReaders } = this.of;

@@ -359,6 +359,8 @@ export class KafkaConnection {
       if (isLoginApi(api)) throw new BrokerError("ILLEGAL_SASL_STATE", noLoginDue);
       if (request.excess !== null) throw request.excess;
       response = this.#serve(request, context);
+      if (started.lent !== null && this.#context.memory.isShared)
+        this.#context.turns.spend(started.lent.bytes);
       const producedBytes = api.key === apis.Produce.key ? started.bytes : 0;
       if (quota !== null) this.#throttle.started(quota, { startedMs, producedBytes });
     } catch (error) {

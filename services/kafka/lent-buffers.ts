@@ -71,6 +71,10 @@ export class LentBuffers implements ResponseBuffers {
     return this.#memory.bytes;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   get isUsed(): boolean {
     return this.#bytes > 0 || this.#held !== null;
   }

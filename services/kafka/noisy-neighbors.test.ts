@@ -11,6 +11,7 @@ import { anonymousPrincipal } from "../../proto/security/acl.ts";
 import { FakeBroker, FrameClient } from "../../test/broker/fake-broker.ts";
 import { KafkaListeners } from "./listeners.ts";
 import type { Session } from "./session.ts";
+import { turnBytes } from "./turns.ts";
 
 const fetch = encodeRequest({ correlationId: 1, clientId: "", api: apis.Fetch, version: 11, body: {} });
 
@@ -130,6 +131,21 @@ it("a quota delays no other client of its user, and no other user however many a
   const made = await fixture();
   for (let n = 0; n < 100; n++) await noises.throttled(made, n < 20 ? "red" : `team-${n % 5}`);
   for (const user of ["red", "blue"]) expect(await made.isWrittenAtOnce(user, 1_000_000)).toBe(true);
+});
+
+it("large responses use up a turn once another principal is connected", async () => {
+  const { broker, send } = await fixture();
+  const endsTurn: boolean[] = [];
+  let bytes = turnBytes;
+  broker.immediate = (_name, _request, { responseBuffers, turns }) => {
+    responseBuffers!.count(bytes);
+    queueMicrotask(() => endsTurn.push(turns!.isOver));
+  };
+  await send("red", fetch);
+  await send("blue", fetch);
+  bytes = turnBytes / 2;
+  await send("blue", fetch);
+  expect(endsTurn).toEqual([false, true, false]);
 });
 
 it("principals take at most two and a half shares, and nobody waits while memory is free for them", () => {

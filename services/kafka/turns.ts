@@ -11,6 +11,12 @@ import type { Session } from "./session.ts";
 /** Far below every timeout between nodes, and far above what ordinary requests take. */
 export const turnMs = 100;
 
+/**
+ * The records in responses that use up a turn too, because encrypting and sending them takes far longer than
+ * reading them. A large request of another principal needs dozens of turns to arrive and be replicated.
+ */
+export const turnBytes = 4 * 1024 * 1024;
+
 /** One for all listeners of a broker. */
 export class Turns {
   readonly #clock: Clock;
@@ -32,6 +38,11 @@ export class Turns {
     if (this.#isTurnOpen) return this.#clock.monotonicMs() >= this.#endsAtMs;
     this.#open();
     return false;
+  }
+
+  /** Shortens this turn for the records that a request has read. */
+  spend(bytes: number): void {
+    this.#endsAtMs -= (turnMs * bytes) / turnBytes;
   }
 
   /** Calls `proceed` of the connection in a later turn. */

@@ -23,7 +23,7 @@ export class FakeBroker {
   memory = new MemoryBudget();
   quotas: GatedBroker["quotas"];
   /** Returns the response of requests that do not wait; undefined for those that do. */
-  immediate: (name: string, request: unknown) => unknown = () => undefined;
+  immediate: (name: string, request: unknown, context: RequestContext) => unknown = () => undefined;
 
   constructor() {
     this.api = new Proxy({} as GatedBroker, {
@@ -35,7 +35,7 @@ export class FakeBroker {
   }
 
   #call(name: string, request: unknown, context: RequestContext): unknown {
-    const now = this.immediate(name, request);
+    const now = this.immediate(name, request, context);
     if (now !== undefined) return name === "produce" ? now : Promise.resolve(now);
     const answer = Promise.withResolvers<unknown>();
     this.calls.push({ name, request, context, answer });

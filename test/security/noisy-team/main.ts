@@ -1,6 +1,6 @@
 // test: a benchmark of what one team's bad day costs another, on three secured brokers with 512 MB each:
 //
-//   node test/security/noisy-team/main.ts [--only NAME,...] [--seconds 30] [--release DIR]
+//   node test/security/noisy-team/main.ts [--only NAME,...] [--seconds 20] [--release DIR]
 //
 // The noisy team has 200 connections to the broker that leads all partitions. The other team writes records
 // of four sizes, each on a connection of its own, and reads the largest one that its topic allows by default.
@@ -9,6 +9,7 @@ import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { join, resolve } from "node:path";
+import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { freeFirstPort } from "../../../base/real/free-ports.ts";
@@ -42,7 +43,7 @@ const maxRequestBytes = 10_000_000;
 const { values } = parseArgs({
   options: { only: { type: "string" }, seconds: { type: "string" }, release: { type: "string" } },
 });
-const runMs = 1_000 * Number(values.seconds ?? 30);
+const runMs = 1_000 * Number(values.seconds ?? 20);
 
 async function prepare(connection: WireConfig, { bytes, quota }: Scenario): Promise<void> {
   await using admin = new Admin(connection);
@@ -131,8 +132,11 @@ async function measure(scenario: Scenario, checkout: string): Promise<string[]> 
     Promise.reject(new Error("the noisy team's process has ended")),
   );
   await Promise.race([ended, once(child.stdout, "data")]);
+  const rates: number[] = [];
+  createInterface(child.stdout).on("line", (line) => rates.push(Number(line) / 1e6));
   const times = await Promise.race([ended, Promise.all(calls.map(longestMs))]);
-  return [...times, String(peakMegabytes(cluster.running.get(1)!.pid))];
+  const median = rates.sort((one, other) => one - other)[rates.length >> 1]!;
+  return [...times, median.toFixed(0), String(peakMegabytes(cluster.running.get(1)!.pid))];
 }
 
 const missing = MemoryLimits.missing();
@@ -143,7 +147,7 @@ const checkouts = [
 ];
 const writes = writeSizes.map((bytes) => `write ${bytes} B`);
 console.log(
-  `The longest times in ms | ${[...writes, `read ${readSize} B`, "leader's peak in MB"].join(" | ")}`,
+  `The longest times in ms | ${[...writes, `read ${readSize} B`, "noisy team's reads in MB/s", "leader's peak in MB"].join(" | ")}`,
 );
 for (const name of values.only?.split(",") ?? Object.keys(scenarios)) {
   const scenario = scenarios[name];

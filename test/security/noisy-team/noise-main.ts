@@ -1,5 +1,5 @@
 // test: the noisy team of main.ts: 200 connections to one broker, which ignore throttle times. It prints a
-// line once all are connected, and runs until it is killed.
+// line once all are connected, and then the bytes received in each second, until it is killed.
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { apis } from "../../../proto/kafka/apis.ts";
@@ -29,11 +29,14 @@ const wanted = {
 };
 const fetch = encodeRequest({ ...head, api: apis.Fetch, version: 11, body: wanted });
 
+let receivedBytes = 0;
+
 /** Sends the request whenever fewer than `inFlight` wait for their response. */
 function repeat(socket: Socket, request: Uint8Array, inFlight: number): void {
   let length: number[] = [];
   let left = 0;
   socket.on("data", (chunk: Buffer) => {
+    receivedBytes += chunk.length;
     for (let at = 0; at < chunk.length; ) {
       if (left === 0) {
         if (length.push(chunk[at++]!) === 4) [left, length] = [Buffer.from(length).readInt32BE(), []];
@@ -69,6 +72,8 @@ async function keepUp(socket: Socket): Promise<void> {
 const sockets: Socket[] = [];
 while (sockets.length < connections) sockets.push(await openSocket(connection, connection.bootstrap));
 console.log("connected");
-// Paused sockets do not keep a process alive.
-setInterval(() => {}, 60_000);
+setInterval(() => {
+  console.log(receivedBytes);
+  receivedBytes = 0;
+}, 1_000);
 await Promise.all(sockets.map(keepUp));
