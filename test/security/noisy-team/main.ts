@@ -146,9 +146,8 @@ const checkouts = [
   ...(values.release ? [resolve(values.release)] : []),
 ];
 const writes = writeSizes.map((bytes) => `write ${bytes} B`);
-console.log(
-  `The longest times in ms | ${[...writes, `read ${readSize} B`, "noisy team's reads in MB/s", "leader's peak in MB"].join(" | ")}`,
-);
+const titles = [...writes, `read ${readSize} B`, "noisy team's reads in MB/s", "leader's peak in MB"];
+console.log(`The longest times in ms | ${titles.join(" | ")}`);
 for (const name of values.only?.split(",") ?? Object.keys(scenarios)) {
   const scenario = scenarios[name];
   if (scenario === undefined) throw new Error(`--only "${name}": expected one of ${Object.keys(scenarios)}`);
