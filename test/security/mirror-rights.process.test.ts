@@ -101,6 +101,8 @@ it("a promotion leaves no hidden group behind, unless the mirror names its group
   await copy(source, target);
   const { code, err } = await target.run(promote, ...from(source));
   expect([code, err]).toEqual([1, expect.stringMatching(/cannot check which groups.*group:\*.*--groups/)]);
+  await copy(source, target, "--groups", "billing.*");
+  expect((await target.run(promote, ...from(source))).err).toContain("describe on group:billing*");
   await copy(source, target, "--groups", "billing");
   expect(await target.out(promote, ...from(source))).toContain("groups moved: 1");
 });

@@ -161,6 +161,8 @@ it("a transaction that a login may not see is not aborted as a hanging one", asy
   expect([code, err]).toEqual([1, expect.stringContaining("describe on transactional-id:*")]);
   await fixture.out("acl add operator describe transactional-id:*");
   expect((await team.run(abort)).err).toContain("no hanging transactions");
+  await fixture.out("acl add operator describe transactional-id:ban* --deny");
+  expect((await team.run(abort)).err).toContain("cannot check whether these transactions");
   await transaction.commit();
   expect(await countIn("ledger")).toBe(1);
 });

@@ -10,6 +10,8 @@ import type { ConnectionConfig } from "../../../client/options/connection-option
 import { ErrorCode } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
 import { type AclOperation, aclOperationCodes } from "../../../proto/security/acl.ts";
+import { aclsIfAny } from "./access-calls.ts";
+import { typicalAccess } from "./acl-checks.ts";
 import { describeOwnLogin } from "./own-login.ts";
 
 /** The operations and resources of `ottla acl add`, such as ["describe", "group:*"]. */
@@ -50,16 +52,16 @@ async function operationsOn(calls: AdminCalls, groupId: string): Promise<number 
 }
 
 /**
- * What the login lacks to list the groups with these names or prefixes, or null. DESCRIBE on the cluster
- * lists every group. Without it, a DENY on single groups cannot be detected.
+ * What the login lacks to list the groups with these names or prefixes (`name*`), or null. DESCRIBE on the
+ * cluster lists every group. Without it, a DENY on single groups cannot be detected.
  */
 export async function rightToListGroups(
   calls: AdminCalls,
-  stems: readonly string[] = [""],
+  names: readonly string[] = ["*"],
 ): Promise<Right | null> {
   const listsAll = await mayDescribeCluster(calls);
   if (listsAll) return null;
-  for (const name of stems.map((stem) => stem || "*")) {
+  for (const name of names) {
     const bits = await operationsOn(calls, name);
     if (bits === null) return ["describe", `group:${name}`];
     // With allow.everyone.if.no.acl.found, a name without ACLs allows everything, and others stay hidden.
@@ -82,9 +84,15 @@ export async function mayWrite(calls: AdminCalls, name: string): Promise<boolean
   return bits < 0 || includes(bits, "WRITE");
 }
 
+/** An ACL can hide its ids while all others are visible: a DENY, or any ACL if the rest are open. */
 export async function seesAllTransactions(admin: AdminClient): Promise<boolean> {
+  const acls = await aclsIfAny(admin, { resourceType: "TRANSACTIONAL_ID" }).catch((error) => {
+    if (hasBrokerCode(error, "CLUSTER_AUTHORIZATION_FAILED")) return null;
+    throw error;
+  });
+  const ids = new Set(["*", ...(acls ?? []).map((acl) => typicalAccess(acl).resourceName)]);
   try {
-    await admin.describeTransactions(["*"], { skipMissing: true });
+    await admin.describeTransactions([...ids], { skipMissing: true });
     return true;
   } catch (error) {
     if (hasBrokerCode(error, "TRANSACTIONAL_ID_AUTHORIZATION_FAILED")) return false;

@@ -134,7 +134,8 @@ export class Promotion {
       const stems = selected.stems.filter(
         (stem) => selected.mayHaveSome(stem) && (selected.has(stem) || !groups.includes(stem)),
       );
-      const right = await rightToListGroups(this.#ends.source, stems);
+      const names = stems.map((stem) => (selected.isPrefix(stem) ? `${stem}*` : stem));
+      const right = await rightToListGroups(this.#ends.source, names);
       if (right === null) continue;
       throw new Error(
         "cannot check which groups read at the source, so some might lose their offsets. Allow the " +

@@ -88,6 +88,11 @@ export class NameSet {
     this.stems = this.#included.map(({ stem }) => stem);
   }
 
+  /** Whether one of the `stems` stands for more than the name itself. */
+  isPrefix(stem: string): boolean {
+    return this.#included.some((branch) => branch.stem === stem && !branch.isExact);
+  }
+
   /** Whether it has every name with this prefix. False if the expressions are too intricate to tell. */
   hasAll(prefix: string): boolean {
     return matchesAll(this.#included, prefix) && !mayMatchSome(this.#excluded, prefix);
