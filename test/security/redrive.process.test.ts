@@ -227,7 +227,21 @@ it("migrates all groups' progress at once, after which a new team needs no admin
 
   expect((await teams[0]![1].run("group migrate-redrives --execute")).err).toContain("ask an administrator");
   expect(await fixture.out("group migrate-redrives")).toMatch(/would copy .*gold, gone for good, tin/);
+  const progressRights = ["all topic:_ottla_redrives*", "write transactional-id:ottla-redrive-*"];
+  const blind = await fixture.addTeam("blind", ...progressRights);
+  expect((await blind.run("group migrate-redrives --execute")).err).toMatch(
+    /-dlq.*TOPIC_AUTHORIZATION_FAILED|not allowed/,
+  );
   expect(await fixture.out("group migrate-redrives --execute")).toContain("deleted _ottla_redrives");
+  const oldRights = ["create,read,write topic:_ottla_redrives", "write transactional-id:ottla-redrive-gold"];
+  const old = await fixture.addTeam(
+    "silver",
+    "observer",
+    "read topic:gold-dlq",
+    "write topic:gold",
+    ...oldRights,
+  );
+  expect((await old.run("group redrive gold --execute")).err).toContain("cannot check which letters");
   expect(await fixture.out("group migrate-redrives --execute")).toContain("nothing to migrate");
   for (const [name, team] of teams) {
     await bury(name, "new");

@@ -92,7 +92,10 @@ async function migrate(admin: Admin, flags: ExecuteOptions): Promise<void> {
         `would copy the progress of ${groups.join(", ") || "no group"}, and delete ${sharedRedriveTopic}`,
       ),
     );
-  if (!execute && groups !== null) progress(notExecuted);
+  if (groups === null) return;
+  progress(`note: logins whose ACLs name only ${sharedRedriveTopic} need a role to keep redriving`);
+  progress(`note: a mirror reports the deleted topic as failed; delete it at the mirror's target too`);
+  if (!execute) progress(notExecuted);
 }
 
 export async function deadLettersOf(

@@ -87,7 +87,6 @@ export async function redrive(access: ClusterAccess, options: RedriveOptions): P
       "this login uses the progress that all groups share, and does not see what logins with the group's " +
         `role have sent back. Run ${await grantOfProgress(access, groupId)}`,
     );
-  await sender?.prepare(progress);
   using run = new Redrive(access, options, backlog, groups);
   // All ends are fixed first, because a letter that fails again may turn up in another of these topics.
   const stretches: (Unread[] | Error)[] = [];
@@ -99,6 +98,7 @@ export async function redrive(access: ClusterAccess, options: RedriveOptions): P
       }),
     );
   const results: RedriveResult[] = [];
+  let prepared: Promise<void> | undefined;
   for (const [at, from] of topics.entries()) {
     const result: RedriveResult = { from, to: [], letters: 0, sent: 0, lost: 0, problems: [] };
     results.push(result);
@@ -106,7 +106,11 @@ export async function redrive(access: ClusterAccess, options: RedriveOptions): P
       const unread = stretches[at]!;
       if (unread instanceof Error) throw unread;
       const maySave = await run.plan(unread, result);
-      if (sender !== null && maySave && result.problems.length === 0) await run.send(sender, unread, result);
+      if (sender === null || !maySave || result.problems.length > 0) continue;
+      // A refused run must not create the shared topic, which would put other teams in doubt.
+      prepared ??= sender.prepare(progress);
+      await prepared;
+      await run.send(sender, unread, result);
     } catch (error) {
       result.problems.push(messageOf(error));
     }
