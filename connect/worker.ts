@@ -11,9 +11,11 @@ import type { ExpiryWatch } from "../base/expiry-watch.ts";
 import type { ClientEnv } from "../base/ports/env.ts";
 import { realClientEnv } from "../base/real/client-env.ts";
 import { watchCertificates } from "../base/real/tls/watch.ts";
+import { TlsError } from "../base/tls-error.ts";
 import { version } from "../base/version.ts";
 import { type ConnectionConfig, connectionRules, pickConnection, readOptions } from "../client/core.ts";
 import { clientTlsOf } from "../client/shells.ts";
+import { readClientSettings } from "./config/client-settings.ts";
 import type { ConnectorType } from "./config/connector-types.ts";
 import type { NewConnector } from "./config/properties.ts";
 import { readRecordSteps } from "./config/record-steps.ts";
@@ -171,9 +173,12 @@ export class ConnectWorker implements AsyncDisposable {
       server.serve(routes);
       await herder.start();
       await herder.until(() => herder.isReady, joinMs);
+      const { producer, consumer } = readClientSettings(settings.config, null).clients;
       certificates = watchCertificates(env, {
         REST: security.tls ?? null,
         brokers: clientTlsOf(env, connection.ssl ?? false),
+        producer: usableTls(env, producer.ssl),
+        consumer: usableTls(env, consumer.ssl),
       });
     } catch (error) {
       await server.close();
@@ -257,5 +262,15 @@ function converterWarnings(context: WorkerContext): string[] {
     return [...readRecordSteps({}, context).warnings.values()];
   } catch (error) {
     return [`Connectors that do not name their own converters cannot start: ${fullMessage(error)}`];
+  }
+}
+
+/** A store that cannot be loaded fails only the tasks that use it. */
+function usableTls(...[env, ssl]: Parameters<typeof clientTlsOf>): ReturnType<typeof clientTlsOf> {
+  try {
+    return clientTlsOf(env, ssl);
+  } catch (error) {
+    if (error instanceof TlsError) return null;
+    throw error;
   }
 }

@@ -189,6 +189,9 @@ describe("expiry", { ...skipWhen(missing), timeout: 180_000 }, () => {
       "security.protocol=SSL",
       "ssl.truststore.type=PEM",
       `ssl.truststore.location=${joined("root clients")}`,
+      "consumer.security.protocol=SSL",
+      "consumer.ssl.truststore.type=PEM",
+      `consumer.ssl.truststore.location=${joined("root clients")}`,
       `listeners=https://127.0.0.1:${rest}`,
       "listeners.https.ssl.keystore.type=PEM",
       `listeners.https.ssl.keystore.location=${expiringKeys}`,
@@ -206,7 +209,12 @@ describe("expiry", { ...skipWhen(missing), timeout: 180_000 }, () => {
       // This warning is the last.
       await expect.poll(server.output, within).toContain("CN=provider");
       if (args[0] === "connect")
-        expect(alerting(await metricsOf(rest))).toEqual(["REST key", "brokers trust", "outgoing trust"]);
+        expect(alerting(await metricsOf(rest))).toEqual([
+          "REST key",
+          "brokers trust",
+          "consumer trust",
+          "outgoing trust",
+        ]);
       expect(await server.stop()).toBe(0);
       const subjects = ours(await linesOf(server)).map((line) => /CN=\w+/.exec(line)![0]);
       expect(subjects).toEqual(["CN=middle", "CN=clients", "CN=provider"]);
