@@ -46,7 +46,8 @@ try {
     } else if (existing.includes(name) && logsIn(name, user.passwordFile)) {
       // Only the release's password shows that the user is not the operator's own.
       console.log(ottla("user", "delete", name, "--force").trim());
-    }
+    } else if (existing.includes(name))
+      console.log(`${name}: kept, because this release has not set its password`);
   }
 } catch (error) {
   console.error(error.message);
