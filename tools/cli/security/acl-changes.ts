@@ -38,13 +38,17 @@ export async function noteUnknownUser(admin: Admin, name: string): Promise<void>
   if (note !== null) progress(visible(`note: ${note}`));
 }
 
+export async function warnIfOpen(admin: Admin, existing: readonly Acl[], plan: AclPlan): Promise<void> {
+  (await openWarnings(admin, existing, plan)).forEach(warn);
+}
+
 export async function warnAbout(
   admin: Admin,
   wanted: AclFile,
   existing: readonly Acl[],
   plan: AclPlan,
 ): Promise<void> {
-  (await openWarnings(admin, existing, plan)).forEach(warn);
+  await warnIfOpen(admin, existing, plan);
   (await grantWarnings(admin, wanted, aclsAfter(existing, plan))).forEach(warn);
 }
 

@@ -43,6 +43,7 @@ import {
   rolesHelp,
   warn,
   warnAbout,
+  warnIfOpen,
 } from "./acl-changes.ts";
 import { apply, plan } from "./acl-files.ts";
 import { learn } from "./acl-learn.ts";
@@ -196,6 +197,7 @@ async function remove(
     }
     const changes = { missing: [], extra };
     if (!options.force) checkNoLockOut(existing, changes);
+    await warnIfOpen(admin, existing, changes);
     await changeAcls(admin, changes);
     if (options.json) printJson({ removed: extra });
     else print(changeLines(changes).join("\n"));

@@ -24,7 +24,15 @@ import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { changeLines, checkNoLockOut, readAcls, rolesHelp, warn, warnAbout } from "./acl-changes.ts";
+import {
+  changeLines,
+  checkNoLockOut,
+  readAcls,
+  rolesHelp,
+  warn,
+  warnAbout,
+  warnIfOpen,
+} from "./acl-changes.ts";
 import { clientProperties } from "./client-properties.ts";
 import { type NewPassword, newPassword, type PasswordFlags, withNewPassword } from "./new-password.ts";
 
@@ -211,6 +219,7 @@ async function remove(text: string, options: DeleteOptions): Promise<void> {
     const removed: Acl[] = options.keepAcls || isOwn ? [] : allows;
     const changes = { missing: [], extra: removed };
     // The login goes last: if the command fails before that, it can simply be run again.
+    await warnIfOpen(admin, existing, changes);
     await changeAcls(admin, changes);
     await admin.alterUsers([{ name, delete: true }]);
     const kept = aclsWithout(own, removed);

@@ -159,7 +159,9 @@ export function openResourceWarnings(existing: readonly Acl[], plan: AclPlan): s
       (resource) => `without an ACL, ${resource} will be open to everyone, ${because}`,
     ),
     ...openAmong(plan.missing, existing).map(
-      (resource) => `${resource} is open to everyone now, ${because}; afterwards every user needs an ACL`,
+      (resource) =>
+        `${resource} is open to everyone now, ${because}; afterwards every user needs an ACL` +
+        (resource.endsWith(":*") ? ". THIS LOCKS OUT every client that uses any of them without one" : ""),
     ),
   ];
 }
