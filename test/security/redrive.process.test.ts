@@ -227,6 +227,7 @@ it("migrates all groups' progress at once, after which a new team needs no admin
 
   expect((await teams[0]![1].run("group migrate-redrives --execute")).err).toContain("ask an administrator");
   expect(await fixture.out("group migrate-redrives")).toMatch(/would copy .*gold, gone for good, tin/);
+  expect((await fixture.run("group migrate-redrives")).err).toContain("note: User:old needs a role");
   const progressRights = ["all topic:_ottla_redrives*", "write transactional-id:ottla-redrive-*"];
   const blind = await fixture.addTeam("blind", ...progressRights);
   expect((await blind.run("group migrate-redrives --execute")).err).toMatch(
@@ -242,6 +243,7 @@ it("migrates all groups' progress at once, after which a new team needs no admin
     ...oldRights,
   );
   expect((await old.run("group redrive gold --execute")).err).toContain("cannot check which letters");
+  expect((await old.run("group redrive gold --execute --force")).err).toContain("may not save the progress");
   expect(await fixture.out("group migrate-redrives --execute")).toContain("nothing to migrate");
   for (const [name, team] of teams) {
     await bury(name, "new");
@@ -260,6 +262,11 @@ it("does not mistake names without ACLs for a right to see all groups", async ()
   await open.cluster.producer().send({ topic: "news-dlq", value: "a", headers });
   const closing = await open.run("acl plan", open.write("acls.txt", "w role worker:jobs,redrive"));
   expect(closing.err).toContain("group:* is open to everyone now");
+  await open.addTeam("pay", "producer:payroll", "write topic:bonus");
+  expect((await open.run("acl remove pay write topic:bonus")).err).toContain(
+    "bonus will be open to everyone",
+  );
+  expect((await open.run("user delete pay")).err).toContain("topic:payroll will be open to everyone");
   await open.addTeam("print", "read group:print", "describe cluster");
   const { err } = await (await open.addTeam("web")).run("group redrive web --execute");
   expect(err).toMatch(/cannot check whether other groups read news.*User:web describe cluster/);

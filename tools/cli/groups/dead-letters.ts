@@ -93,7 +93,17 @@ async function migrate(admin: Admin, flags: ExecuteOptions): Promise<void> {
       ),
     );
   if (groups === null) return;
-  progress(`note: logins whose ACLs name only ${sharedRedriveTopic} need a role to keep redriving`);
+  const { aclsIfAny } = await import("../../operations/access/access-calls.ts");
+  const acls = await aclsIfAny(admin, { resourceType: "TOPIC", resourceName: sharedRedriveTopic }).catch(
+    () => null,
+  );
+  for (const { principal, operation, permission } of acls ?? []) {
+    if (operation !== "WRITE" || permission !== "ALLOW") continue;
+    const remove = ottlaCommand(
+      `acl remove ${typedCommand([principal])} create,read,write topic:${sharedRedriveTopic}`,
+    );
+    progress(visible(`note: ${principal} needs a role to keep redriving. Also run ${remove}`));
+  }
   progress(`note: a mirror reports the deleted topic as failed; delete it at the mirror's target too`);
   if (!execute) progress(notExecuted);
 }

@@ -80,7 +80,10 @@ export class Sender implements AsyncDisposable {
       if (shared !== "denied" && lacking.length > 0) await this.#write(lacking);
       if (shared === "missing") return;
     }
-    if (await this.#isWritable(sharedRedriveTopic, shared)) this.#topics.push(sharedRedriveTopic);
+    // A migration may have moved the progress to the group's topic. Starting afresh would repeat letters.
+    const mayHaveMoved = own === "denied" && shared === "missing";
+    if (!mayHaveMoved && (await this.#isWritable(sharedRedriveTopic, shared)))
+      this.#topics.push(sharedRedriveTopic);
     if (this.#topics.length === 0)
       throw new Error(
         `this login may not save the progress; run ${await grantOfProgress(this.#access, groupId)}`,
