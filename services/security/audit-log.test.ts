@@ -93,6 +93,27 @@ test("routine changes are counted for ten minutes, and one user cannot crowd out
   expect(lines()).toHaveLength(2_004);
 });
 
+test("changes are synced, also those that arrive during a sync, and other events are not", async () => {
+  const { audit, disk, lines, pass } = fixture(inFile);
+  const open = disk.open.bind(disk);
+  const syncs: { lines: number; end: () => void }[] = [];
+  vi.spyOn(disk, "open").mockImplementation((path, options) =>
+    Object.assign(open(path, options), {
+      sync: () => new Promise<void>((end) => syncs.push({ lines: lines().length, end })),
+    }),
+  );
+  for (const event of [failed("a"), change("x"), change("y"), change("z")]) {
+    audit.add(event);
+    await pass(1);
+  }
+  for (const at of [0, 1]) {
+    expect(syncs).toHaveLength(at + 1);
+    syncs[at]!.end();
+    await pass(1);
+  }
+  expect(syncs.map((one) => one.lines)).toEqual([2, 4]);
+});
+
 test("a full file is renamed", async () => {
   const { audit, lines, pass } = fixture(inFile, "ottla.audit.log.max.bytes=1024");
   for (const letter of "abc") {

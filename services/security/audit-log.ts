@@ -6,9 +6,10 @@
 // are never dropped. Only routine ones are counted, with a budget for each principal.
 //
 // The file is opened for each turn's events, so it follows whatever renames, deletes or truncates it. It is
-// not synced: a power cut may lose its last lines.
+// synced after a change, but no request waits for that: a slow disk must not stop the revocation of an ACL.
 import { logAudit, shortened } from "../../base/audit-line.ts";
 import type { Timer } from "../../base/ports/clock.ts";
+import type { DiskFile } from "../../base/ports/disk.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Log } from "../../base/ports/log.ts";
 import type { NodeConfig } from "../config/node-config.ts";
@@ -59,6 +60,9 @@ export class AuditLog implements Audit {
   #unwritten: Entry[] = [];
   #hasFailed = false;
   #isClosed = false;
+  #isSyncing = false;
+  /** The file that the next sync is for. */
+  #unsynced: DiskFile | null = null;
 
   /** Throws ConfigError if the file cannot be opened. */
   constructor(options: AuditLogOptions) {
@@ -137,7 +141,9 @@ export class AuditLog implements Audit {
     const time = new Date(env.clock.wallMs()).toISOString();
     const lines = entries.map((entry) => `${JSON.stringify({ time, node, ...entry })}\n`);
     try {
-      this.#append(path, Buffer.from(lines.join("")));
+      const file = this.#append(path, Buffer.from(lines.join("")));
+      if (entries.some(({ kind }) => kind === "change")) this.#sync(file).catch(() => {});
+      else file.close();
       if (this.#hasFailed) this.#log.warn({ path }, "the audit log can be written again");
       this.#hasFailed = false;
     } catch (error) {
@@ -148,7 +154,26 @@ export class AuditLog implements Audit {
     }
   }
 
-  #append(path: string, bytes: Uint8Array): void {
+  /** Closes the file. One sync runs at a time, and one more covers all that was written meanwhile. */
+  async #sync(written: DiskFile): Promise<void> {
+    this.#unsynced?.close();
+    this.#unsynced = written;
+    if (this.#isSyncing) return;
+    this.#isSyncing = true;
+    while (this.#unsynced !== null) {
+      const file: DiskFile = this.#unsynced;
+      this.#unsynced = null;
+      try {
+        await file.sync().finally(() => file.close());
+      } catch (error) {
+        this.#log.warn({ path: this.#options.path, error: String(error) }, "cannot sync the audit log");
+      }
+    }
+    this.#isSyncing = false;
+  }
+
+  /** Returns the file, which is still open. */
+  #append(path: string, bytes: Uint8Array): DiskFile {
     const { env, fileBytesMax } = this.#options;
     const file = env.disk.open(path, openOptions);
     try {
@@ -156,12 +181,14 @@ export class AuditLog implements Audit {
       if (size === 0 || size + bytes.length <= fileBytesMax) {
         // A failed write may have left half a line.
         file.writeAt(this.#hasFailed && size > 0 ? [Buffer.from("\n"), bytes] : [bytes], size);
-        return;
+        return file;
       }
-    } finally {
+    } catch (error) {
       file.close();
+      throw error;
     }
+    file.close();
     env.disk.rename(path, `${path}.1`);
-    this.#append(path, bytes);
+    return this.#append(path, bytes);
   }
 }
