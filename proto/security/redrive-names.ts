@@ -1,5 +1,5 @@
-// core: the resources in which `ottla group redrive` keeps a group's progress. ACLs cannot tell the keys of a
-// topic apart, so each group has a topic of its own. Mirrors would leave out a name with two underscores.
+// core: the resources in which `ottla group redrive` keeps a group's progress. ACLs apply to whole topics,
+// so each group has its own. Its name starts with one underscore, because mirrors skip those with two.
 import { topicNameLengthMax } from "../topic-name.ts";
 
 /** Where release 0.5 keeps the progress of all groups. */

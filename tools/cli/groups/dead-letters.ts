@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { onStopSignal } from "../../../base/real/stop-signals.ts";
 import { typedCommand } from "../../../base/shell-command.ts";
 import type { Admin, GroupLag } from "../../../client/index.ts";
-import { sharedRedriveTopic } from "../../../proto/security/redrive-names.ts";
+import { redriveTopicOf, sharedRedriveTopic } from "../../../proto/security/redrive-names.ts";
 import type { ClusterAccess, LetterCount } from "../../operations/dead-letters/backlog.ts";
 import { connectionOf } from "../options/connection.ts";
 import {
@@ -104,7 +104,9 @@ async function migrate(admin: Admin, flags: ExecuteOptions): Promise<void> {
     );
     progress(visible(`note: ${principal} needs a role to keep redriving. Also run ${remove}`));
   }
-  progress(`note: a mirror reports the deleted topic as failed; delete it at the mirror's target too`);
+  // Until then, the target's copy may be its only record of the progress.
+  const when = `once it has copied the topics ${redriveTopicOf("")}*`;
+  progress(`note: a mirror will report ${sharedRedriveTopic} as failed. Delete its copy ${when}`);
   if (!execute) progress(notExecuted);
 }
 
