@@ -32,6 +32,8 @@ export interface SourceRecord<Offset = SourceOffset> {
   readonly offset?: Offset;
   /** The record gets this key and its partition after the transforms. Leave out `key` and `partition`. */
   readonly rawKey?: RawKey;
+  /** Called if Kafka would refuse the record, as when it is too large. Returns one to write instead. */
+  readonly fallback?: (reason: string) => SourceRecord<Offset>;
 }
 
 /** A key as a topic has it. */

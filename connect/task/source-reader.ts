@@ -322,6 +322,12 @@ export class SourceReader {
         converted = await stalls.during(`waiting for the topic ${converted.topic}`, topics.admit(converted));
       }
     } catch (error) {
+      const { fallback, offset } = record;
+      if (fallback && error instanceof StageError && error.details.stage === "KAFKA_PRODUCE") {
+        task.metrics.recordsRead--;
+        await this.#take({ ...fallback(fullMessage(error.details.cause)), ...(offset && { offset }) });
+        return;
+      }
       this.#skip(record, error);
       converted = null;
     }

@@ -255,6 +255,7 @@ export class Backfill implements AsyncDisposable {
     const query = queryOf(capture, survey, target);
     if (query.order.length === 0) throw new UnreadableTable("it has no key");
     if (this.#key === null) capture.flags.clear(flagId("refused-rows", fullName(target.table)));
+    if (this.#key === null) capture.flags.clear(flagId("missing-values", fullName(target.table)));
     if (this.#mark === null && this.#deleting.has(target.table.oid)) {
       const mark = await Deletes.mark(capture, target.format);
       if (query.isCustom) this.#skipDeletes("its snapshot has a custom query");

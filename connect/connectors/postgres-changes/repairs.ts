@@ -96,7 +96,8 @@ export class Repairs {
     const { flags, known, selection, options } = this.#capture;
     const selected = [...tables.values()].filter((table) => selection.isSelected(table));
     const oids = new Map(selected.map((table) => [fullName(table), table.oid]));
-    for (const kind of ["stale-rows", "outdated-rows", "refused-rows", "rounded-intervals"] as const) {
+    const ofRows = ["stale-rows", "outdated-rows", "refused-rows"] as const;
+    for (const kind of [...ofRows, "missing-values", "rounded-intervals"] as const) {
       for (const name of flagged(flags, kind)) if (!oids.has(name)) flags.clear(flagId(kind, name));
     }
     for (const name of flagged(flags, "renamed")) {

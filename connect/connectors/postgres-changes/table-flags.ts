@@ -4,8 +4,9 @@ import type { Flag, Flags } from "../../flags.ts";
 export type FlagKind =
   /** Consumers keep rows that the table has lost. A backfill with deletes repairs that. */
   | "stale-rows"
-  /** Consumers have rows with other values than the table's. Any backfill repairs these three. */
+  /** Consumers have rows with other values than the table's. Any backfill repairs these four. */
   | "outdated-rows"
+  | "missing-values"
   | "refused-rows"
   | "rounded-intervals"
   /** These last as long as their cause. */
@@ -17,6 +18,7 @@ export type FlagKind =
   /** The connector cannot repair these. */
   | "undeleted-rows"
   | "missed-events"
+  | "lost-values"
   | "lossy-values";
 
 export const flagId = (kind: FlagKind, name: string): string => `${kind}:${name}`;
