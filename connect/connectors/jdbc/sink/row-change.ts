@@ -44,8 +44,18 @@ export function changeOf(record: SinkRecord, settings: SinkSettings): RowChange 
   if (deletes && !needsSource) return deleteOf(record, table, settings);
   if (unwraps) return deletes ? { operation: "skip" } : skippedDelete;
   throw new DataError(
-    "the value is null; set delete.enabled=true, or drop tombstones with a Filter transform",
+    `the value is null; set ${keyedCopy.join(", ")} to delete its row, or drop tombstones with a ` +
+      "Filter transform",
   );
+}
+
+const keyedCopy = ["delete.enabled=true", "pk.mode=record_key", "insert.mode=upsert"];
+
+/** The settings without which the table would be a log of captured changes, rather than a copy. */
+export function copySettings(record: SinkRecord, settings: SinkSettings): string[] {
+  const isWrapped = isChangeEvent(record) && !settings["unwrap.change.events"];
+  const dropsKey = isCaptured(record) && record.key !== null && settings.keyMode === "none";
+  return [...(isWrapped ? ["unwrap.change.events=true"] : []), ...(dropsKey ? keyedCopy : [])];
 }
 
 function isChangeEvent({ value, valueSchema }: SinkRecord): boolean {

@@ -7,7 +7,7 @@ import type { Database } from "../database.ts";
 import { mysqlLiteral, quoteName, quoteTable, tableText } from "../sql.ts";
 import { type ForeignKey, foreignKeysOf, hasChildren, withChildren } from "./foreign-keys.ts";
 import { type Blocked, bareName, Cascade, Conflict, supersede } from "./held-rows.ts";
-import { isCaptured } from "./row-change.ts";
+import { copySettings, isCaptured } from "./row-change.ts";
 import { columnText, type Row, unavailableText } from "./row-encoder.ts";
 import { type RowFault, rowFaultOf } from "./row-faults.ts";
 import type { SinkSettings } from "./sink-options.ts";
@@ -222,6 +222,14 @@ export class RowWriter {
       return new TableProblem("unwritable", `${message}. ${withoutKey}`, { record });
     if (!isCaptured(record) || operation === "delete" || this.#context.skipsBadRecords)
       return new DataError(message);
+    const copy = key === "unique" ? copySettings(record, this.#settings) : [];
+    if (copy.length > 0) {
+      const repair = this.#context.flags.command("set", ...copy);
+      return new TableProblem("unwritable", `${message}. To apply updates, set ${copy.join(", ")}`, {
+        record,
+        repair,
+      });
+    }
     if (key === "unique" && keys.length > 0 && !hasUniqueIndex(row)) {
       const names = keys.map(({ name }) => quoted(name)).join(", ");
       return new TableProblem("unwritable", `${message}. Change its primary key to ${names}`, { record });

@@ -6,7 +6,7 @@ import type { Database, TableName } from "../database.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { parseTable, quoteName, quoteTable, tableText } from "../sql.ts";
 import { describeTable } from "./describe-table.ts";
-import { isCaptured, type RowChange } from "./row-change.ts";
+import { copySettings, isCaptured, type RowChange } from "./row-change.ts";
 import { RowEncoder } from "./row-encoder.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import { addStatement, createStatement, newColumns } from "./table-definition.ts";
@@ -108,7 +108,7 @@ export async function setUpTable(
     if (writes.length === 0 && settings.creates) return null;
     const collation = dialect === "mysql" ? await exactCollation(database) : "";
     const sql = writes.length === 0 ? undefined : createStatement(dialect, settings, name, writes, collation);
-    if (!settings.creates) throw missingTable(name, sql);
+    if (!settings.creates) throw missingTable(name, sql, copySettings(changes[0]!.record, settings), flags);
     table = await define(database, name, sql!);
   }
   if (settings["exactly.once"]) checkTransactional(table);
@@ -148,13 +148,19 @@ export function missingFields(encoder: RowEncoder, changes: readonly RowChange[]
   return [...missing];
 }
 
-function missingTable(name: TableName, repair: string | undefined): Error {
+function missingTable(
+  name: TableName,
+  sql: string | undefined,
+  copy: readonly string[],
+  flags: Flags,
+): Error {
   const dots = name.schema === null ? "" : ` (the part before the last dot, ${name.schema}, is its schema)`;
   return new TableProblem(
     "missing-table",
     `the table ${tableText(name)} does not exist or is not visible to this user${dots}; ` +
-      "create it, set auto.create=true, or change table.name.format",
-    { repair },
+      "create it, set auto.create=true, or change table.name.format" +
+      (copy.length === 0 ? "" : `. For a copy of the captured table, first set ${copy.join(", ")}`),
+    { repair: copy.length === 0 ? sql : flags.command("set", ...copy) },
   );
 }
 
