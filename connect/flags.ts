@@ -10,13 +10,23 @@ export interface Flag {
   readonly id: string;
   /** What happened, and what it means for the data. */
   readonly problem: string;
-  /**
-   * The one command that repairs it, after which the connector calls `clear`.
-   * @default `ottla connect dismiss`, for what only a person can repair
-   */
+  /** The one command that repairs it, if there is one. The connector then calls `clear`. */
   readonly repair?: string;
   /** Replaces `repair` if an option settles the problem. The flag is cleared when that option changes. */
   readonly set?: readonly [option: string, value: string];
+  /** True if `set` only accepts a loss or a guess. It is then shown as the way to dismiss the flag. */
+  readonly accepts?: boolean;
+  /**
+   * The command with which a user accepts the problem.
+   * @default `ottla connect dismiss`
+   */
+  readonly dismiss?: string;
+}
+
+/** A flag's commands. `repair` is empty if there is none. */
+export interface Remedies {
+  readonly repair: string;
+  readonly dismiss: string;
 }
 
 /** A connector's flags. They are stored before any later offset, and shown until they are cleared. */
@@ -39,9 +49,26 @@ export function connectCommand(connector: string, verb: string, words: readonly 
   return typedCommand(["ottla", "connect", ...verb.split(" "), ...separator, ...operands]);
 }
 
-export function repairOf(flags: Pick<Flags, "command">, { id, repair, set }: Flag): string {
-  return repair ?? (set === undefined ? flags.command("dismiss", id) : flags.command("set", set.join("=")));
+/** Release 0.5 stored these commands as repairs, although they only accept the problem. */
+const formerRepairs = [
+  /^ottla connect dismiss /,
+  /[ '.](accept\.[a-z.]+\+?|table\.exclude\.list|skip\.keyless\.topics|parser\.timestamp\.date\.formats)=/,
+  /[ '.](null\.as\.empty|last\.page\.repeats|validate\.non\.null|invalid\.behavior|repeated\.hour)=/,
+  / (interval\.handling\.mode=numeric|unavailable\.value\.on\.insert=omit)$/,
+];
+
+/** For a flag that a task raises, or that a worker of any release has stored or reported. */
+export function remediesOf(connector: string, flag: Omit<Flag, "problem">): Remedies {
+  const { id, repair, set, accepts, dismiss } = flag;
+  const command = repair ?? (set && connectCommand(connector, "set", [set.join("=")])) ?? "";
+  const isFormer = dismiss === undefined && formerRepairs.some((pattern) => pattern.test(repair ?? ""));
+  if (accepts || isFormer) return { repair: "", dismiss: dismiss ?? command };
+  return { repair: command, dismiss: dismiss ?? connectCommand(connector, "dismiss", [id]) };
 }
+
+/** The line that follows a flag's problem in the output of commands. */
+export const remedyText = ({ repair, dismiss }: Remedies): string =>
+  repair === "" ? `No command repairs it. To dismiss it: ${dismiss}` : `To repair it: ${repair}`;
 
 /** Flags that are only kept in memory, for runs without a worker. `onRaise` gets the problem of each. */
 export function unstoredFlags(onRaise: (problem: string, flag: Flag) => void = () => {}): Flags {

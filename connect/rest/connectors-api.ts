@@ -8,6 +8,7 @@ import { redactTree, shownValue } from "../config/secrets.ts";
 import type { TaskPolicy } from "../config/task-policy.ts";
 import { problemText } from "../config/validation.ts";
 import { isObject } from "../data/schema.ts";
+import { remediesOf } from "../flags.ts";
 import type { Config } from "../options.ts";
 import type { WorkerContext } from "../runtime/start-task.ts";
 import {
@@ -102,11 +103,10 @@ export class ConnectorsApi {
     if (own === null) throw notFound(`No status found for connector ${entry.name}`);
     const tasks = entry.tasks.flatMap((_task, id) => this.#taskStatus(caller, entry.name, id) ?? []);
     const connector = this.#forCaller(caller, entry.name, statusFields(own));
-    const raised = flags
-      .of(entry.name)
-      .map(({ id, problem, repair, since }) =>
-        this.#forCaller(caller, entry.name, { id, problem, repair, since }),
-      );
+    const raised = flags.of(entry.name).map((flag) => {
+      const { id, problem, since } = flag;
+      return this.#forCaller(caller, entry.name, { id, problem, ...remediesOf(entry.name, flag), since });
+    });
     const type = this.#typeOf(entry);
     return { name: entry.name, connector, tasks, type, ...(raised.length > 0 && { flags: raised }) };
   }

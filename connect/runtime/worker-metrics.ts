@@ -79,7 +79,7 @@ export function observeWorker(metrics: Metrics, herder: Herder): void {
       metrics.observed(`kafka_connect_${group}_${name}`, help, ["connector", "task"], observe);
     }
   }
-  metrics.observed("kafka_connect_connector_flag_count", "Flags that await repair.", ["connector"], () =>
+  metrics.observed("kafka_connect_connector_flag_count", "Flags that are raised.", ["connector"], () =>
     herder.connectors.map((connector) => ({
       labels: { connector },
       value: herder.state.flags.of(connector).length,

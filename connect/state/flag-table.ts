@@ -10,7 +10,9 @@ const idField = "ottla.flag";
 export interface StoredFlag {
   readonly id: string;
   readonly problem: string;
+  /** Read both with `remediesOf`, because release 0.5 stored only `repair`. */
   readonly repair: string;
+  readonly dismiss?: string;
   /** When it was raised, in ISO 8601. */
   readonly since: string;
   /** Set while it keeps the connector's tasks from running, under `errors.stop.on.flag`. */

@@ -1,10 +1,13 @@
 // test: a flag outlasts its task and its worker, names its repair, and stops the task only on request.
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { runRepair } from "../../test/connect/routine-work/copies.ts";
 import { TestWorker, valuesOf } from "../../test/connect/test-worker.ts";
+import { runMain } from "../../test/support/commands/run-main.ts";
 import { Cluster } from "../../testing/index.ts";
 import { type Connector, sink, source } from "../connector.ts";
 import type { Flag } from "../flags.ts";
 import { secret, text } from "../options.ts";
+import { flagRecord } from "../state/flag-table.ts";
 
 let cluster: Cluster;
 let count = 0;
@@ -46,8 +49,8 @@ describe("a flag", () => {
     const { name } = first;
     await expect.poll(() => first.offsets(name)).toEqual([{ next: 4 }]);
     const flags = await first.flags(name);
-    const repair = `ottla connect dismiss ${name} 'gap:it'\\''s 2'`;
-    expect(flags).toEqual([{ ...gap, repair, since: expect.stringMatching(/^\d{4}-.*Z$/) }]);
+    const dismiss = `ottla connect dismiss ${name} 'gap:it'\\''s 2'`;
+    expect(flags).toEqual([{ ...gap, repair: "", dismiss, since: expect.stringMatching(/^\d{4}-.*Z$/) }]);
     await first[Symbol.asyncDispose]();
 
     await using second = await run(numbers(state), {}, name);
@@ -94,6 +97,37 @@ describe("a flag", () => {
     expect((await worker.flags(name))[0]?.repair).toBe(`ottla connect set ${name} unit=ms`);
     await worker.request("PATCH", `/connectors/${name}/config`, { unit: "s" });
     await expect.poll(worker.ids).toEqual([]);
+  });
+
+  it("shows an option that accepts a loss as the way to dismiss it", async () => {
+    await using worker = await run(numbers({ end: 4 }, { ...gap, set: ["unit", "any"], accepts: true }));
+    const { name } = worker;
+    const dismiss = `ottla connect set ${name} unit=any`;
+    await expect.poll(() => worker.flags(name)).toMatchObject([{ ...gap, repair: "", dismiss }]);
+    const { out } = await runMain(["connect", "status", name, "--url", worker.worker.localUrl]);
+    expect(out).toContain(`\n  No command repairs it. To dismiss it: ${dismiss}`);
+    await runRepair(worker, dismiss);
+    await expect.poll(worker.ids).toEqual([]);
+  });
+
+  it.each([
+    ["ottla connect dismiss shop old", false],
+    ["ottla connect set shop accept.lossy.values=true", false],
+    ["ottla connect set shop 'accept.stale.rows+=public.my table'", false],
+    ["ottla connect set shop value.converter.null.as.empty=true", false],
+    ["ottla connect set shop interval.handling.mode=numeric", false],
+    ["ottla connect set shop interval.handling.mode=string", true],
+    ["ottla connect snapshot shop accept.orders", true],
+  ])("that release 0.5 stored with `%s` has a repair: %s", async (repair, isRepair) => {
+    await using worker = await run(numbers({ end: 2 }));
+    const { name } = worker;
+    await expect.poll(() => worker.offsets(name)).toEqual([{ next: 2 }]);
+    const flag = { id: "old", problem: "It is old.", repair, since: "2026-01-01T00:00:00.000Z" };
+    await worker.worker.herder.state.writeOffsets([flagRecord(name, flag.id, flag)]);
+    const shown = isRepair
+      ? { dismiss: `ottla connect dismiss ${name} old` }
+      : { repair: "", dismiss: repair };
+    await expect.poll(() => worker.flags(name)).toEqual([{ ...flag, ...shown }]);
   });
 });
 

@@ -2,7 +2,7 @@
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { ConfigError, fullMessage } from "../errors.ts";
-import { connectCommand, type Flag, type Flags, repairOf } from "../flags.ts";
+import { connectCommand, type Flag, type Flags, remediesOf } from "../flags.ts";
 import type { Config } from "../options.ts";
 import type { StoredFlag } from "../state/flag-table.ts";
 
@@ -56,20 +56,25 @@ export class TaskFlags implements Flags {
   }
 
   raise(flag: Flag): void {
-    const { env, config, redact, stopsOnFlag } = this.#deps;
+    const { env, connector, config, redact, stopsOnFlag } = this.#deps;
     const { id, set } = flag;
     const nowMs = env.clock.monotonicMs();
     if (nowMs - (this.#sentMs.get(id) ?? Number.NEGATIVE_INFINITY) < repeatMs) return;
     const isNew = !this.ids.has(id);
+    const remedies = remediesOf(connector, flag);
+    const repair = redact(remedies.repair);
+    const dismiss = redact(remedies.dismiss);
+    const note = set === undefined || repair === "" ? "" : onlyLater;
     const stored: StoredFlag = {
       id,
-      problem: redact(flag.problem).slice(0, problemLengthMax) + (set === undefined ? "" : onlyLater),
-      repair: redact(repairOf(this, flag)),
+      problem: redact(flag.problem).slice(0, problemLengthMax) + note,
+      repair,
+      dismiss,
       since: new Date(env.clock.wallMs()).toISOString(),
       ...(stopsOnFlag && { stops: true }),
       ...(set !== undefined && { option: [set[0], config[set[0]] ?? null] }),
     };
-    if (isNew) env.log.warn({ flag: id, repair: stored.repair }, stored.problem);
+    if (isNew) env.log.warn({ flag: id, ...(repair === "" ? { dismiss } : { repair }) }, stored.problem);
     this.#store(id, stored);
     if (isNew && stopsOnFlag) {
       const error = this.#stop(stored);
@@ -99,11 +104,11 @@ export class TaskFlags implements Flags {
     this.#closing.abort();
   }
 
-  #stop({ id, problem, repair }: StoredFlag): ConfigError {
+  #stop(flag: StoredFlag): ConfigError {
     const restart = `To continue with the flag, run: ${this.command("restart")}`;
-    const isManual = repair === this.command("dismiss", id);
-    const remedy = isManual ? restart : `To repair it, run: ${repair}. ${restart}`;
-    return new ConfigError(`${problem} ${remedy}`, "errors.stop.on.flag");
+    const { repair } = remediesOf(this.#deps.connector, flag);
+    const remedy = repair === "" ? restart : `To repair it, run: ${repair}. ${restart}`;
+    return new ConfigError(`${flag.problem} ${remedy}`, "errors.stop.on.flag");
   }
 
   #store(id: string, flag: StoredFlag | null): void {

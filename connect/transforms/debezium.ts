@@ -363,7 +363,8 @@ const eventRouter = transform(routerOptions, (options, warn, raise) => {
       throw new DataError("a row of the outbox table was updated");
     if (envelope?.op === "u" && onUpdate === null && !keepsPayload(envelope, options)) {
       const problem = `An update in ${record.topic} was skipped, because only inserts become events.`;
-      raise({ id: `outbox-update:${record.topic}`, problem, set: ["table.op.invalid.behavior", "warn"] });
+      const set = ["table.op.invalid.behavior", "warn"] as const;
+      raise({ id: `outbox-update:${record.topic}`, problem, set, accepts: true });
     }
     // Outbox rows are usually deleted right away. Only their insertion is an event.
     if (record.value === null || (envelope !== null && envelope.op !== "c" && envelope.op !== "r"))

@@ -17,7 +17,7 @@ export interface ShownStatus {
   readonly last_progress?: string;
 }
 
-export type ShownFlag = Pick<StoredFlag, "id" | "problem" | "repair" | "since">;
+export type ShownFlag = Required<Pick<StoredFlag, "id" | "problem" | "repair" | "dismiss" | "since">>;
 
 export class TestWorker implements AsyncDisposable {
   readonly worker: ConnectWorker;

@@ -40,7 +40,11 @@ describe.each(dataSets("connect"))("the connectors in %s", (dataSet) => {
     await feed(bootstrap, pipelines, [10, 11, 12]);
     await found().toEqual(allUpTo(12, pipelines));
     if (Number(dataSet.split("-")[1]) < firstWithFlags) return;
-    expect(await flagsOf(group)).toMatchObject(JSON.parse(readFileSync("flags.json", "utf8")));
+    // Release 0.5 reported the command that dismisses a flag as its repair.
+    const flags = JSON.parse(readFileSync("flags.json", "utf8")).map((flag: { repair: string }) =>
+      flag.repair.startsWith("ottla connect dismiss ") ? { ...flag, repair: "", dismiss: flag.repair } : flag,
+    );
+    expect(await flagsOf(group)).toMatchObject(flags);
     for (const flag of Object.entries(storedFlags))
       expect(
         await ottla(["connect", "dismiss", ...flag, "--url", `http://127.0.0.1:${group.ports[0]}`]),

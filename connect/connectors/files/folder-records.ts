@@ -134,7 +134,7 @@ function dateParser(options: FolderOptions, raise: Raise): DateParser {
     year: (digits) => fullYear(digits, options[century], century, raise),
     repeated(earlier, later) {
       const problem = `A time occurs twice in ${zone}, because the clocks go back, and may be an hour off.`;
-      const flag = { id: `repeated-hour:${hour}`, problem, set: [hour, "later"] } as const;
+      const flag = { id: `repeated-hour:${hour}`, problem, set: [hour, "later"], accepts: true } as const;
       if (options[hour] === "fail") stop(flag);
       if (options[hour] === null) raise(flag);
       return options[hour] === "earlier" ? earlier : later;
@@ -153,7 +153,7 @@ function dateParser(options: FolderOptions, raise: Raise): DateParser {
       const [first, second] = [time!, other].map((one) => formats[times.indexOf(one)]!.pattern);
       const problem = `${quoted(text)} is read as ${first}, but it also fits ${second}, as another time.`;
       const rest = options[patterns].filter((pattern) => pattern !== second);
-      raise({ id: `time-format:${patterns}`, problem, set: [patterns, rest.join()] });
+      raise({ id: `time-format:${patterns}`, problem, set: [patterns, rest.join()], accepts: true });
     }
     if (time !== undefined) return time;
     if (!isCount) throw new DataError(`${quoted(text)} matches none of parser.timestamp.date.formats`);

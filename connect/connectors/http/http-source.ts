@@ -202,7 +202,7 @@ class Poll {
     }
     if (contents.size > 1 || options[repeatsOption]) return;
     const problem = `${shownUrl(first.url)} returns its first page for every page. Check the page parameter.`;
-    flags.raise({ id: repeatsFlag, problem, set: [repeatsOption, "true"] });
+    flags.raise({ id: repeatsFlag, problem, set: [repeatsOption, "true"], accepts: true });
   }
 
   #contentOf({ request, items }: ItemPage): string {

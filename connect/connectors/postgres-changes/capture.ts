@@ -273,8 +273,10 @@ export class Capture {
         id: flagId("shared-topic", format.topic),
         problem:
           `${names.join(" and ")} share the topic ${format.topic}, where equal keys replace each other. ` +
-          "The repair excludes the first. If their keys differ, add one to accept.stale.rows instead.",
+          "Unless their keys differ, rename one of the tables, or add it to table.exclude.list.",
         set: ["table.exclude.list", [...this.options["table.exclude.list"], patternOf(name)].join()],
+        accepts: true,
+        dismiss: this.flags.command("set", `accept.stale.rows+=${name}`),
       });
     }
     if (isShared && names.some((each) => accepted.includes(each)))

@@ -149,9 +149,9 @@ export function reportFindings(
       `The updates and deletes of ${name} are not captured, because it has no usable replica identity. ` +
       "Add a primary key or, if you need only its inserts, add it to accept.stale.rows.";
     // PostgreSQL cannot publish a virtual generated column, which REPLICA IDENTITY FULL would require.
-    const set = table.generated === "v" ? `accept.stale.rows+=${name}` : `${option}+=${patternOf(name)}:FULL`;
-    const repair = flags.command("set", set);
-    return known.isAccepted(name, "") ? [] : [[name, { problem, repair }] as const];
+    const repair = table.generated === "v" ? "" : flags.command("set", `${option}+=${patternOf(name)}:FULL`);
+    const dismiss = flags.command("set", `accept.stale.rows+=${name}`);
+    return known.isAccepted(name, "") ? [] : [[name, { problem, repair, dismiss }] as const];
   });
   setFlags(flags, "no-identity", new Map(unsent));
   for (const [name, table] of renamed) {

@@ -223,18 +223,21 @@ export class TableFormat {
     const name = fullName(this.target);
     if (loss === "months" && options["interval.handling.mode"] === null) {
       const advice = hasRegistry
-        ? "The command accepts that. interval.handling.mode=string is exact, but the registry refuses " +
-          "the change unless the subjects of all tables with intervals have the compatibility NONE."
+        ? "interval.handling.mode=string is exact, but the registry refuses the change " +
+          "unless the subjects of all tables with intervals have the compatibility NONE."
         : "The repair emits all intervals as ISO 8601 strings, and reads this table again. To keep " +
           "microseconds, set interval.handling.mode=numeric instead.";
       flags.raise({
         id: flagId("rounded-intervals", name),
         problem: `${name}.${column} has intervals with months, which are counted as 30.4375 days. ${advice}`,
-        repair: flags.command("set", `interval.handling.mode=${hasRegistry ? "numeric" : "string"}`),
+        ...(hasRegistry
+          ? { dismiss: flags.command("set", "interval.handling.mode=numeric") }
+          : { repair: flags.command("set", "interval.handling.mode=string") }),
       });
     } else if (loss !== "months" && !options["accept.lossy.values"]) {
       const problem = `Values of ${name}.${column} lose their ${loss}, for which the schema has no room.`;
-      flags.raise({ id: flagId("lossy-values", name), problem, set: ["accept.lossy.values", "true"] });
+      const set = ["accept.lossy.values", "true"] as const;
+      flags.raise({ id: flagId("lossy-values", name), problem, set, accepts: true });
     }
   }
 

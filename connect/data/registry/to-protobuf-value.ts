@@ -44,6 +44,7 @@ function flagNull(name: string, { type }: Schema, options: ProtobufOptions): voi
     id: "lost-null",
     problem: `The Protobuf field ${quoted(name)} cannot be null, so a null becomes 0, false or empty.`,
     set: [canKeep ? "optional.for.nullables" : "null.as.empty", "true"],
+    accepts: !canKeep,
   });
 }
 

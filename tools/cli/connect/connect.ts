@@ -96,7 +96,7 @@ export function addConnectCommands(program: Command): void {
   withUrl(connect.command("dismiss"))
     .argument("<name>", "the connector's name")
     .argument("<flag>", "the flag's id, as `ottla connect status` shows it")
-    .description("clear a flag whose problem you have repaired yourself, or accept")
+    .description("remove a flag and leave the data as it is")
     .action(async (connector: string, flag: string, options: UrlOptions) => {
       const path = `/ottla${connectorPath(connector)}/dismiss`;
       await requestWorker(await workerOf(options), "POST", path, { flag });

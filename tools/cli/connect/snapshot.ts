@@ -2,6 +2,7 @@
 // source's offset.
 
 import { pause } from "../../../base/real/pause.ts";
+import { remediesOf, remedyText } from "../../../connect/flags.ts";
 import { EndSignals } from "../launch/end-signals.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -47,8 +48,9 @@ export async function snapshot(
     const running = offsets.find(({ offset }) => offset.backfill !== undefined)?.offset;
     if (running === undefined) {
       const flags = ((await status()).flags ?? []).filter(({ id }) => isOfTable(id, table));
-      for (const { problem, repair } of flags) progress(visible(`${problem} To repair it: ${repair}`));
-      const failed = flags.find(({ id }) => /^(refused|undeleted)-rows:/.test(id));
+      for (const flag of flags) progress(visible(`${flag.problem} ${remedyText(remediesOf(name, flag))}`));
+      const failures = options.deleteStale ? /^(refused|undeleted)-rows:/ : /^refused-rows:/;
+      const failed = flags.find(({ id }) => failures.test(id));
       if (failed !== undefined)
         throw new ClusterFailure(`the backfill has ended with the flag ${visible(failed.id)}`);
       if (offsets.some(({ offset }) => !offset.backfill_cancelled)) return report(true, "has finished");

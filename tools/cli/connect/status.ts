@@ -1,6 +1,7 @@
 // `ottla connect list`, `status` and `logs`.
 
 import { pause } from "../../../base/real/pause.ts";
+import { remediesOf, remedyText } from "../../../connect/flags.ts";
 import type { WorkerTarget } from "../../../connect/rest/worker-client.ts";
 import type { WorkerLogLine } from "../../../connect/runtime/log-lines.ts";
 import type { TaskReport } from "../../../connect/runtime/worker-metrics.ts";
@@ -25,7 +26,7 @@ export interface ConnectorStatus {
   readonly type: string;
   readonly connector: WorkStatus;
   readonly tasks: readonly (WorkStatus & { readonly id: number })[];
-  readonly flags?: readonly Pick<StoredFlag, "id" | "problem" | "repair" | "since">[];
+  readonly flags?: readonly Pick<StoredFlag, "id" | "problem" | "repair" | "dismiss" | "since">[];
 }
 
 type Expanded = Record<string, { status?: ConnectorStatus }>;
@@ -116,10 +117,10 @@ export async function status(name: string | undefined, options: UrlOptions): Pro
     }),
   );
   const flags = found.flatMap(({ name, flags = [] }) =>
-    flags.map(({ id, problem, repair, since }) =>
-      [`${name}: flag ${id}, since ${since}`, `  ${problem}`, `  To repair it: ${repair}`]
+    flags.map((flag) =>
+      [`${name}: flag ${flag.id}, since ${flag.since}`, flag.problem, remedyText(remediesOf(name, flag))]
         .map(visible)
-        .join("\n"),
+        .join("\n  "),
     ),
   );
   const head = ["connector", "state", "worker", "records", "skipped", "lag", "last progress"];

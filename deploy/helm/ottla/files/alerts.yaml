@@ -302,8 +302,8 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: 'Connector {{ $labels.connector }} has flagged data that needs repair.'
-          description: "Run the repair command that `ottla connect status` shows."
+          summary: 'Connector {{ $labels.connector }} has flagged a problem with its data.'
+          description: "`ottla connect status` shows the problem, and its repair if there is one."
           runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaconnectorflagged'
 
       # A broker that is cut off sees no more reports, so both mirror alerts take the lowest value.

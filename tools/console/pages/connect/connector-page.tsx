@@ -53,8 +53,21 @@ const flagColumns: readonly Column<FlagRow>[] = [
       </div>
     ),
   },
-  { title: "Repair", wraps: true, cell: ({ repair }) => code(repair) },
-  { title: "Copy", width: 64, cell: ({ repair }) => <CopyButton text={repair} label="Copy the command" /> },
+  {
+    title: "Command",
+    wraps: true,
+    cell: ({ repair, dismiss }) => (
+      <div>
+        <Text>{repair ? "To repair it:" : "No command repairs it. To dismiss it:"}</Text>
+        {code(repair || dismiss)}
+      </div>
+    ),
+  },
+  {
+    title: "Copy",
+    width: 64,
+    cell: ({ repair, dismiss }) => <CopyButton text={repair || dismiss} label="Copy the command" />,
+  },
 ];
 
 const settingColumns: readonly Column<Setting>[] = [

@@ -3,6 +3,7 @@ import { createHmac, randomBytes } from "node:crypto";
 import { readersRedactor } from "../../../../connect/config/masking.ts";
 import type { Redact } from "../../../../connect/config/secrets.ts";
 import { jsonText } from "../../../../connect/data/json-text.ts";
+import { remediesOf } from "../../../../connect/flags.ts";
 import type { Config } from "../../../../connect/options.ts";
 import type { Control } from "../../commands/connect.ts";
 import type { BuiltIns } from "../options.ts";
@@ -36,8 +37,9 @@ export interface TaskRow extends Work {
 export interface FlagRow {
   readonly id: string;
   readonly problem: string;
-  /** The command that repairs it. */
+  /** The command that repairs it, or empty if there is none. */
   readonly repair: string;
+  readonly dismiss: string;
   readonly sinceMs: number | null;
 }
 
@@ -138,10 +140,14 @@ function rowOf(
     ...workOf(fieldsOf(connector)),
     flags: itemsOf(flags)
       .map(fieldsOf)
-      .map(({ id, problem, repair, since }) => ({
+      .map(({ id, problem, repair, dismiss, since }) => ({
         id: safe(id) ?? "",
         problem: safe(problem) ?? "",
-        repair: safe(repair) ?? "",
+        ...remediesOf(name, {
+          id: safe(id) ?? "",
+          repair: safe(repair) ?? "",
+          ...(dismiss !== undefined && { dismiss: safe(dismiss) ?? "" }),
+        }),
         sinceMs: Date.parse(textOf(since) ?? "") || null,
       })),
     tasks: itemsOf(tasks)
