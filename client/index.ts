@@ -30,6 +30,7 @@ import { ShareConsumerClient } from "./share/share-consumer.ts";
 import type { ShareConsumerOptions as ShareClientOptions } from "./share/share-options.ts";
 import type { AnyTopic, RawTopic } from "./topics/topic.ts";
 
+export { isRepeatedRow } from "../base/repeated-rows.ts";
 export { BrokerError, ErrorCode, type ErrorName } from "../proto/errors.ts";
 export type { Acl, AclFilter } from "../proto/security/acl.ts";
 export type { Quota, QuotaEntity, QuotaKey } from "../proto/security/quota.ts";

@@ -91,13 +91,13 @@ export class StreamsDefinition {
     options?: SourceOptions<KeyOf<T>, ValueOf<T>>,
   ): Stream<KeyOf<T>, ValueOf<T>>;
   stream(topics: object, options: object = {}): object {
-    const { time, offsetReset } = readSourceOptions("stream", options);
+    const settings = readSourceOptions("stream", options);
     if (topics instanceof RegExp || Object.hasOwn(topics ?? {}, "pattern")) {
-      return makers.stream(this.graph, this.graph.patternSource(readTopicPattern(topics), time, offsetReset));
+      return makers.stream(this.graph, this.graph.patternSource(readTopicPattern(topics), settings));
     }
     const all = (Array.isArray(topics) ? topics : [topics]) as readonly AnyTopic[];
     if (all.length === 0) throw topologyError("stream: the list of topics is empty");
-    const nodes = all.map((topic) => this.graph.source(topic, false, time, offsetReset));
+    const nodes = all.map((topic) => this.graph.source(topic, false, settings));
     if (nodes.length === 1) return makers.stream(this.graph, nodes[0]!);
     return makers.stream(this.graph, {
       operator: this.graph.topology.add(mergeOperator(nodes.map(({ operator }) => operator))),
@@ -123,7 +123,7 @@ export class StreamsDefinition {
     options: TableOptions<KeyOf<T>, ValueOf<T>> = {},
   ): Table<NonNullable<KeyOf<T>>, EntryOf<T>> {
     const settings = readTableOptions(options);
-    this.graph.source(topic, true, settings.time, settings.offsetReset);
+    this.graph.source(topic, true, settings);
     const node = addTopicTable(this.graph, topic, settings);
     return makers.table(this.graph, node) as unknown as Table<NonNullable<KeyOf<T>>, EntryOf<T>>;
   }

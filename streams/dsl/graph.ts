@@ -8,10 +8,10 @@ import type { OpenView } from "../operators/table-view.ts";
 import type { Windows } from "../operators/windows.ts";
 import type { Entry } from "../state/entry.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
-import type { AnyCodec, Operator, RecordTime, SourceSpec } from "../topology/operator.ts";
+import type { AnyCodec, Operator, SourceSpec } from "../topology/operator.ts";
 import { type OperatorDefinition, Topology } from "../topology/topology.ts";
 import { codecFor, type NodeCodec } from "./codec-types.ts";
-import type { OffsetReset } from "./source-options.ts";
+import type { SourceSettings } from "./source-options.ts";
 import type { WindowOrigin } from "./window-joins.ts";
 
 export interface StreamNode {
@@ -103,31 +103,32 @@ export class Graph {
   }
 
   /** Returns the source of a topic. A topic has only one source, however often the program asks for it. */
-  source(topic: AnyTopic, isTable: boolean, time: RecordTime, offsetReset: OffsetReset = null): StreamNode {
+  source(topic: AnyTopic, isTable: boolean, settings: SourceSettings): StreamNode {
     const name: unknown = topic?.name;
     if (typeof name !== "string" || name === "") {
       throw topologyError(`a source needs a topic created with topic(...), but got ${quote(topic)}`);
     }
     const { key, value } = topic;
-    return this.#addSource(
-      name,
-      { topics: [name], isInternal: false, key, value, isTable, time },
-      offsetReset,
-    );
+    return this.#addSource(name, { topics: [name], isInternal: false, key, value, isTable }, settings);
   }
 
   /** Returns the source of all topics that match a pattern. */
   patternSource(
     { pattern, key, value }: { readonly pattern: RegExp; readonly key: AnyCodec; readonly value: AnyCodec },
-    time: RecordTime,
-    offsetReset: OffsetReset,
+    settings: SourceSettings,
   ): StreamNode {
-    const spec = { topics: [], pattern, isInternal: false, key, value, isTable: false, time };
-    return this.#addSource(String(pattern), spec, offsetReset);
+    const spec = { topics: [], pattern, isInternal: false, key, value, isTable: false };
+    return this.#addSource(String(pattern), spec, settings);
   }
 
-  #addSource(label: string, given: SourceSpec, offsetReset: OffsetReset): StreamNode {
-    const spec = offsetReset === null ? given : { ...given, offsetReset };
+  #addSource(label: string, given: Omit<SourceSpec, "time">, settings: SourceSettings): StreamNode {
+    const { time, offsetReset, repeatedRows } = settings;
+    const spec = {
+      ...given,
+      time,
+      ...(offsetReset && { offsetReset }),
+      ...(repeatedRows && { repeatedRows }),
+    };
     const known = this.#sources.get(label);
     if (known !== undefined) {
       checkSameSource(label, known.spec, spec);
@@ -189,6 +190,7 @@ function checkSameSource(label: string, first: SourceSpec, second: SourceSpec): 
     isSameCodec(first.key, second.key) && isSameCodec(first.value, second.value) ? null : "codecs",
     first.time === second.time ? null : "time options",
     (second.offsetReset ?? first.offsetReset) === first.offsetReset ? null : "offsetReset options",
+    first.repeatedRows === second.repeatedRows ? null : "repeatedRows options",
   ].filter((difference) => difference !== null);
   if (differences.length === 0) return;
   const text = `the topic ${label} is read twice, with different ${differences.join(" and ")}`;

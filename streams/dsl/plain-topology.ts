@@ -40,8 +40,8 @@ export class PlainTopology {
     topic: T,
     options: SourceOptions<KeyOf<T>, ValueOf<T>> = {},
   ): this {
-    const { time, offsetReset } = readSourceOptions(`source ${name}`, options);
-    const { operator } = this.#graph.source(topic, false, time, offsetReset);
+    const settings = readSourceOptions(`source ${name}`, options);
+    const { operator } = this.#graph.source(topic, false, settings);
     return this.#add(name, operator, false);
   }
 

@@ -24,9 +24,14 @@ export interface SourceOptions<Key, Value> {
    * @default the `offsetReset` option of `run`
    */
   readonly offsetReset?: "earliest" | "latest";
+  /**
+   * What to do with rows that change capture emits again, as after a migration. By default they reach only
+   * `toTable` and `to`, so that nothing counts twice. `"keep"` treats them as new, and `"skip"` drops them.
+   */
+  readonly repeatedRows?: "keep" | "skip";
 }
 
-export interface TableOptions<Key, Value> extends SourceOptions<Key, Value> {
+export interface TableOptions<Key, Value> extends Omit<SourceOptions<Key, Value>, "repeatedRows"> {
   /**
    * Materializes the table in a state store of this name, so that it can be queried. Without a name, the
    * table is materialized only if an operator needs it, and the store is named after the topic.
@@ -53,12 +58,13 @@ export interface TopicPattern<Key, Value> {
 /** Null: use the application's setting. */
 export type OffsetReset = "earliest" | "latest" | null;
 
-interface SourceSettings {
+export interface SourceSettings {
   readonly time: RecordTime;
-  readonly offsetReset: OffsetReset;
+  readonly offsetReset?: OffsetReset;
+  readonly repeatedRows?: "keep" | "skip" | null;
 }
 
-interface TableSettings extends SourceSettings {
+interface TableSettings extends Omit<SourceSettings, "repeatedRows"> {
   readonly name: string | null;
   readonly historyMs: number;
 }
@@ -76,13 +82,22 @@ const offsetReset: OptionRule<OffsetReset> = {
   problem: (value) => (value === "earliest" || value === "latest" ? null : '"earliest" or "latest"'),
 };
 
+const repeatedRows: OptionRule<"keep" | "skip" | null> = {
+  defaultValue: null,
+  problem: (value) => (value === "keep" || value === "skip" ? null : '"keep" or "skip"'),
+};
+
 export function readSourceOptions(call: string, given: object): SourceSettings {
-  return readOptions<SourceSettings>(call, { time, offsetReset }, given);
+  return readOptions<Required<SourceSettings>>(call, { time, offsetReset, repeatedRows }, given);
 }
 
 export function readTableOptions(given: object): TableSettings {
   const historyMs = whole(0, Number.MAX_SAFE_INTEGER, 0);
-  return readOptions<TableSettings>("table", { time, offsetReset, name: nameOrNull, historyMs }, given);
+  return readOptions<Required<TableSettings>>(
+    "table",
+    { time, offsetReset, name: nameOrNull, historyMs },
+    given,
+  );
 }
 
 interface PatternSettings {

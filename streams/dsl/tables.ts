@@ -64,7 +64,7 @@ export function addTopicTable(
   const { time, name, historyMs } = settings;
   const storeName = name ?? topic.name;
   graph.topology.claimName(storeName, "the table");
-  const source = graph.source(topic, true, time);
+  const source = graph.source(topic, true, { time });
   return addTable(graph, source, {
     name: storeName,
     isKept: name !== null,

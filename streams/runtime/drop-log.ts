@@ -12,6 +12,9 @@ const remedies: Readonly<Record<string, string>> = {
     "idleWaitMs if one lags behind the others",
   "partly late": "records arrived after the grace period, so later sliding windows lack them; raise graceMs",
   expired: "a lookup came too late for the window or version that it needed; raise keepMs or historyMs",
+  repeated:
+    "a connector has emitted these rows again, so they are no new events; if this stream keeps a copy of " +
+    'them, read it with repeatedRows: "keep", and backfill the table again',
   "no key": "this operator needs a key; set one with selectKey() or groupBy(), or filter them out",
   "no value": "this operator ignores null values; give them a value with mapValues(), or filter them out",
 };

@@ -1,4 +1,5 @@
 // core: starts the operators of a task, and connects each to those that follow it.
+import { isRepeatedRow } from "../../base/repeated-rows.ts";
 import type { Operator, Receive, SourceSpec, TaskContext } from "../topology/operator.ts";
 import { copyValue } from "./copy-value.ts";
 
@@ -25,7 +26,12 @@ export function wireOperators(
     const next = followers.get(operator)!;
     onStart(operator);
     const receive = operator.start(task, fanOut(next));
-    for (const input of operator.inputs) followers.get(input)?.unshift({ operator, receive });
+    const withoutRepeats: Receive = (key, value, timestamp) =>
+      isRepeatedRow(task.record) ? task.drop(operator, "repeated") : receive(key, value, timestamp);
+    for (const input of operator.inputs) {
+      const skipsRepeats = operator.skipsRepeatsOf.has(input);
+      followers.get(input)?.unshift({ operator, receive: skipsRepeats ? withoutRepeats : receive });
+    }
     const { source } = operator;
     if (source === null) continue;
     // Values of external topics are always decoded, to check that they are valid.

@@ -48,6 +48,7 @@ export type DropReason =
   | "late"
   | "partly late"
   | "expired"
+  | "repeated"
   | "timestamp"
   | "cannot be decoded"
   | "failed";
@@ -213,6 +214,10 @@ export interface SourceSpec {
   readonly time: RecordTime;
   /** True for an internal topic whose records are table updates: see `TaskContext.tolerate`. */
   readonly carriesUpdates?: boolean;
+  /** See `SourceOptions`. */
+  readonly repeatedRows?: "keep" | "skip";
+  /** True if repeated rows reach an output topic by default, whose readers may not understand their mark. */
+  exportsRepeats?: boolean;
 }
 
 /**
@@ -264,6 +269,8 @@ export interface Operator extends NamedOperator {
   readonly tableFunctions?: readonly unknown[];
   /** True for an aggregation that emits no tombstones. */
   readonly neverDeletes?: boolean;
+  /** The inputs whose repeated rows it passes over: see repeated-rows.ts. */
+  readonly skipsRepeatsOf: Set<Operator>;
   /** It only checks whether a value is null. */
   readonly ignoresValues: boolean;
   /** False if it never mutates a record, and so can share it with the other operators that receive it. */

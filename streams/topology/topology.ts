@@ -3,6 +3,7 @@
 import { topologyError } from "../errors.ts";
 import type { StoreSpec } from "../state/store-spec.ts";
 import type { Operator } from "./operator.ts";
+import { routeRepeatedRows } from "./repeated-rows.ts";
 
 type Defaults =
   | "stores"
@@ -17,7 +18,8 @@ type Defaults =
   | "delays"
   | "table"
   | "origin";
-export type OperatorDefinition = Omit<Operator, "number" | Defaults> & Partial<Pick<Operator, Defaults>>;
+export type OperatorDefinition = Omit<Operator, "number" | "skipsRepeatsOf" | Defaults> &
+  Partial<Pick<Operator, Defaults>>;
 
 /** Kafka's rule for topic names, which include the names of operators. */
 const namePattern = /^[A-Za-z0-9._-]{1,180}$/;
@@ -41,7 +43,8 @@ export class Topology {
       table: null,
       origin: definition.label,
     };
-    const operator = { ...defaults, ...definition, number: this.operators.length };
+    const number = this.operators.length;
+    const operator = { ...defaults, ...definition, number, skipsRepeatsOf: new Set<Operator>() };
     this.operators.push(operator);
     return operator;
   }
@@ -58,6 +61,7 @@ export class Topology {
   }
 
   subTopologies(): SubTopology[] {
+    routeRepeatedRows(this.operators);
     const groups = new Groups(this.operators.length);
     const owners = new Map<StoreSpec, Operator>();
     for (const operator of this.operators) {

@@ -7,6 +7,8 @@
 //        reports. In Apache Kafka, a leader that does not know it has been replaced reports an old one.
 //     o  the offset itself, which shows whether something else has moved it and kept the metadata
 //     d  a note for observers, which task-note.ts adds
+//     repeats  tells change capture that no row of this topic would count twice if it were emitted again
+import { knowsRepeats } from "../../../base/repeated-rows.ts";
 import { StreamsError } from "../../errors.ts";
 
 /**
@@ -86,9 +88,11 @@ export interface OffsetWithMetadata {
 }
 
 /** Ties Streams' metadata to an offset. That of another program stays as it is. */
-export function withOffset(text: string, offset: number): string {
+export function withOffset(text: string, offset: number, handlesRepeats = false): string {
   const fields = fieldsOf(text);
-  return typeof fields.t === "number" ? JSON.stringify({ ...fields, o: offset }) : text;
+  return typeof fields.t === "number"
+    ? JSON.stringify({ ...fields, o: offset, ...(handlesRepeats && knowsRepeats) })
+    : text;
 }
 
 /** The offset that Streams committed with the metadata. Earlier releases do not record it. */

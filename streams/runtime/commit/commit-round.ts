@@ -38,6 +38,7 @@ export interface NoteSwitch {
 }
 
 interface TaskOffset extends OffsetCommit {
+  readonly source: InputQueue["source"];
   readonly topicId?: string | undefined;
   readonly times: CommittedTimes;
   readonly stores: readonly StoreReplica[];
@@ -93,8 +94,9 @@ export class CommitRound {
     const note = { task: slot.name, member: this.#member, sinceMs: slot.startedMs, drops };
     const count = this.offsets.length;
     const add = (queue: InputQueue, commit: OffsetCommit | undefined): void => {
-      if (commit !== undefined)
-        this.offsets.push({ ...commit, times: { time: queue.time, operators: times }, stores, note });
+      if (commit === undefined) return;
+      const { source, time } = queue;
+      this.offsets.push({ ...commit, source, times: { time, operators: times }, stores, note });
     };
     for (const queue of queues) add(queue, this.#movedOffset(queue, assigned, times));
     for (const queue of queues) {
@@ -134,11 +136,16 @@ export class CommitRound {
   ): Promise<void> {
     const findOffsets = (): OffsetCommit[] => {
       const written = new Map(this.#stores.map(({ replica, nextOffset }) => [replica, nextOffset]));
-      return this.offsets.map(({ times, stores, note, ...offset }) => {
+      return this.offsets.map(({ source, times, stores, note, ...offset }) => {
         const ends: ChangelogEnds = Object.fromEntries(
           stores.map((store) => [store.changelogId, Math.max(store.offset, written.get(store) ?? -1)]),
         );
-        const metadata = withOffset(encodeMetadata(times, ends, onEndsOmitted), offset.offset);
+        const handlesRepeats = !source.isInternal && source.exportsRepeats !== true;
+        const metadata = withOffset(
+          encodeMetadata(times, ends, onEndsOmitted),
+          offset.offset,
+          handlesRepeats,
+        );
         return { ...offset, metadata: notes.isOn ? withNote(metadata, note, this.offsets.length) : metadata };
       });
     };
