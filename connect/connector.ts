@@ -69,6 +69,11 @@ export interface WrittenTopics {
   topicOf(record: SourceRecord): string | null;
   /** Resolves when the yielded records are written. */
   drain(): Promise<void>;
+  /**
+   * The groups that read the topics of these repeated rows, and may take them for new events. Rejects if it
+   * cannot see all groups.
+   */
+  unawareGroups(rows: readonly SourceRecord[]): Promise<readonly string[]>;
   /** Drains first. Resolves with null if the topic does not exist. */
   describe(topic: string): Promise<WrittenTopic | null>;
   /** Yields the keys between two offsets of each partition, in batches. */
@@ -264,6 +269,11 @@ export interface SinkDefinition<T extends OptionTable> {
    * bytes. Otherwise the sink gets plain JSON values. @default false
    */
   readonly restoresTypes?: boolean | ((options: OptionsOf<T>) => boolean);
+  /**
+   * Whether a row that its source has emitted again for a repair does no harm here, as in a sink that
+   * upserts. Otherwise `repeated.rows` decides. Without an answer, only a whole change event is harmless.
+   */
+  readonly absorbsRepeat?: (record: SinkRecord, options: OptionsOf<T>) => boolean | undefined;
   /** Resolves when the records are stored. */
   readonly write?: (
     records: readonly SinkRecord[],

@@ -10,6 +10,7 @@ import {
   type OptionTable,
   oneOf,
   text,
+  unset,
 } from "../options.ts";
 
 /** How a user interface shows an option. */
@@ -108,6 +109,19 @@ export const commonOptions = {
 export const sinkOptions = {
   topics: common("Topics", "LONG", list("Comma-separated topics to read.", [], high)),
   "topics.regex": common("Topics regex", "LONG", text("Read all topics that match this pattern.", "", high)),
+  "repeated.rows": common(
+    "Repeated rows",
+    "SHORT",
+    unset(
+      oneOf(
+        "What to do with rows that change capture emits again. By default, a sink that upserts keeps them, " +
+          "and one that might count them twice skips those of a repair, and raises a flag.",
+        ["keep", "skip"],
+        "keep",
+        low,
+      ),
+    ),
+  ),
   "errors.deadletterqueue.topic.name": errors(
     "Dead Letter Queue Topic Name",
     "MEDIUM",

@@ -34,6 +34,7 @@ export interface TopicCreation {
 interface SinkSettings {
   readonly topics: readonly string[] | TopicPattern;
   readonly deadLetters: DeadLetterSettings | null;
+  readonly repeatedRows: "keep" | "skip" | null;
 }
 
 interface SourceSettings {
@@ -192,10 +193,10 @@ function readSink(config: Config, toleratesErrors: boolean, report: Report): Sin
   }
   for (const topic of values.topics) checkTopic("topics", topic, report);
   const pattern = regex === "" ? null : readPattern(regex, "topics.regex", report);
-  const topics = pattern ?? values.topics;
+  const input = { topics: pattern ?? values.topics, repeatedRows: values["repeated.rows"] };
   const key = "errors.deadletterqueue.topic.name";
   const topic = values["errors.deadletterqueue.topic.name"].trim();
-  if (topic === "") return { topics, deadLetters: null };
+  if (topic === "") return { ...input, deadLetters: null };
   checkTopic(key, topic, report);
   if (pattern?.test(topic) ?? values.topics.includes(topic)) {
     const message = `The DLQ topic '${topic}' may not be included in the list of topics of the connector`;
@@ -207,7 +208,7 @@ function readSink(config: Config, toleratesErrors: boolean, report: Report): Sin
     report.invalid("errors.deadletterqueue.topic.replication.factor", 0, "it should be positive, or -1");
   }
   const hasHeaders = values["errors.deadletterqueue.context.headers.enable"];
-  return { topics, deadLetters: { topic, replicas, hasHeaders } };
+  return { ...input, deadLetters: { topic, replicas, hasHeaders } };
 }
 
 function readTasksMax(given: string, report: Report): number | "auto" {
@@ -285,6 +286,7 @@ export function readFrameworkSettings(
     policy,
     topics: [],
     deadLetters: null,
+    repeatedRows: null,
     pollIntervalMs: 0,
     isExactlyOnce: false,
     transactionIntervalMs: 0,

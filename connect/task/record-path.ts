@@ -1,5 +1,6 @@
 // core: takes a record through its transforms and converters, from a source to a topic or from a topic to a
 // sink.
+import { repeatedHeader } from "../../base/repeated-rows.ts";
 import { schemaIdHeaders } from "../../proto/schemas/framing.ts";
 import type { ConnectorSettings } from "../config/connector-settings.ts";
 import type { RecordSteps } from "../config/record-steps.ts";
@@ -8,7 +9,7 @@ import type { Converter, ReadContext } from "../data/converter.ts";
 import { excerptText } from "../data/json-form.ts";
 import type { Data, Schema } from "../data/schema.ts";
 import { isPlainMarker, isSchemaHeader, keySchemaHeader, valueSchemaHeader } from "../data/schema-header.ts";
-import { ConfigError, fullMessage, SchemaMissingError } from "../errors.ts";
+import { ConfigError, fullMessage, orElse, SchemaMissingError } from "../errors.ts";
 import type { ConnectRecord, Header, PartName, SinkRecord } from "../record.ts";
 import {
   type RecordPosition,
@@ -206,7 +207,10 @@ export class RecordPath {
       if (isSchemaHeader(item.key)) continue;
       if (key.registry !== undefined && item.key === schemaIdHeaders.key) continue;
       if (value.registry !== undefined && item.key === schemaIdHeaders.value) continue;
-      const bytes = item.bytes === undefined ? write(header, "HEADER_CONVERTER", item, topic) : item.bytes;
+      const convert = (): Uint8Array | null => write(header, "HEADER_CONVERTER", item, topic);
+      // No choice of converter may keep a repair from being written, or from being read below.
+      const own = item.key === repeatedHeader ? orElse(convert, Buffer.from(String(item.value))) : item.bytes;
+      const bytes = own === undefined ? convert() : own;
       headers.push({ key: item.key, value: bytes });
     }
     return {
@@ -240,7 +244,10 @@ export class RecordPath {
       record.value === null ? nothing : read(value, "VALUE_CONVERTER", record.value, record, valueHeader);
     const headers: Header[] = [];
     for (const { key: name, value: bytes } of record.headers) {
-      if (!isSchemaHeader(name))
+      if (name === repeatedHeader) {
+        const reason = Buffer.from(bytes ?? []).includes("request") ? "request" : "repair";
+        headers.push({ key: name, bytes, schema: null, value: reason });
+      } else if (!isSchemaHeader(name))
         headers.push({ key: name, bytes, ...read(header, "HEADER_CONVERTER", bytes, record) });
     }
     if (topic !== this.#last.topic || partition !== this.#last.partition)

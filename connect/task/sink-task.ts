@@ -2,6 +2,7 @@
 // once they are stored. Calls to the connector are serialised, and rebalances run between calls.
 
 import { DecodingBudget } from "../../base/decoding-budget.ts";
+import { knowsRepeats } from "../../base/repeated-rows.ts";
 import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
 import { asError, hasClientCode, type OffsetCommit } from "../../client/core.ts";
 import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
@@ -12,6 +13,7 @@ import { DeadLetterWriter } from "./dead-letter-writer.ts";
 import { ErrorPolicy } from "./error-policy.ts";
 import { PauseGate } from "./pause-gate.ts";
 import { type ReadBytes, RecordPath } from "./record-path.ts";
+import { skipsRepeat } from "./repeated-rows.ts";
 import { SchemaWaits } from "./schema-waits.ts";
 import { heldNote, type InputBatch, type OwnedPartition, SinkInput } from "./sink-input.ts";
 import { StageError } from "./stage-error.ts";
@@ -24,6 +26,8 @@ const tickMs = 1_000;
 const slowCallMs = 30_000;
 /** The share of the stop timeout that a running call gets before the connector's signal is aborted. */
 const graceShare = 0.6;
+/** Committed in place of an empty note. */
+const defaultNote = JSON.stringify(knowsRepeats);
 
 export class SinkTask implements RunningTask {
   readonly ended: Promise<void>;
@@ -201,7 +205,10 @@ export class SinkTask implements RunningTask {
         return "test" in topics ? topics.test(topic) : topics.includes(topic);
       },
       skipsBadRecords: this.#task.settings.toleratesErrors,
-      noteOf: (topic, partition) => this.#input.find({ topic, partition })?.note ?? "",
+      noteOf: (topic, partition) => {
+        const note = this.#input.find({ topic, partition })?.note ?? "";
+        return note === defaultNote ? "" : note;
+      },
       commit: () => this.#commit(this.#input.partitions),
       feeds: this.#task.loadFeeds,
       caughtUp: () => this.#input.caughtUp(),
@@ -323,7 +330,7 @@ export class SinkTask implements RunningTask {
             return records;
           }
         }
-        if (record === null) continue;
+        if (record === null || skipsRepeat(this.#task, record, read)) continue;
         records.push(record);
         if (this.#writer?.isFull !== undefined) this.#originals.set(record.origin, read);
       }
@@ -397,7 +404,7 @@ export class SinkTask implements RunningTask {
       if (!owner.isOwned || owner.delivered < 0) continue;
       const offset = this.#storedOffset(owner);
       const isHeld = this.#writer?.isFull !== undefined && offset < owner.finished && this.#failure === null;
-      const metadata = isHeld ? heldNote(owner) : (this.#writer?.note?.(topic, partition) ?? "");
+      const metadata = isHeld ? heldNote(owner) : this.#writer?.note?.(topic, partition) || defaultNote;
       const isNew = offset !== owner.committed || metadata !== owner.note;
       if (offset >= 0 && isNew) due.set(owner, { topic, partition, offset, metadata });
     }

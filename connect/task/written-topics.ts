@@ -6,6 +6,7 @@ import { keyPrefixHeader, keySchemaHeader } from "../data/schema-header.ts";
 import { orElse } from "../errors.ts";
 import { topicExists } from "./output-topics.ts";
 import type { RecordPath } from "./record-path.ts";
+import { unawareGroups } from "./repeated-rows.ts";
 import type { TopicDeps } from "./topic-keys.ts";
 
 /** `drain` resolves when all the records that the source has yielded are written. */
@@ -20,6 +21,7 @@ export function writtenTopics(deps: TopicDeps, path: RecordPath, drain: () => Pr
     hasRegistry: task.steps.value.registry !== undefined,
     topicOf: (record: SourceRecord) => orElse(() => path.fromSource(record)?.topic, null) ?? null,
     drain,
+    unawareGroups: unawareGroups(deps, path),
     async describe(topic) {
       await drain();
       stopping.throwIfAborted();

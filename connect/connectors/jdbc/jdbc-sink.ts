@@ -53,6 +53,9 @@ export const jdbcSink: Sink = sink({
   help: "Writes records to tables in PostgreSQL, MySQL, MariaDB or SQLite.",
   options: table,
   restoresTypes: true,
+  absorbsRepeat: (_record, options) =>
+    ["upsert", "update"].includes(options["insert.mode"]) ||
+    (options["unwrap.change.events"] ? false : undefined),
   async check({ options }): Promise<Problems> {
     try {
       sinkSettings(options, md5);

@@ -6,11 +6,12 @@
 //
 // A backfill with deletes then looks for stale keys in the table's topic, a page at a time.
 //
-// Until it ends, every offset has {backfill, backfill_key, backfill_rows}, and with deletes also
-// {backfill_deletes, backfill_mark, backfill_searching}. If one is cancelled, they have {backfill_cancelled}
-// until the next request.
+// Until it ends, every offset has {backfill, backfill_causes, backfill_key, backfill_rows}, and with deletes
+// also {backfill_deletes, backfill_mark, backfill_searching}. If one is cancelled, they have
+// {backfill_cancelled} until the next request.
 import type { SourceContext, SourceOffset, SourceRecord } from "../../connector.ts";
 import { ConfigError, fullMessage, retriable } from "../../errors.ts";
+import { type Cause, mayRepeatUnasked, repeatsFor, strongerCause } from "./backfill-causes.ts";
 import type { Capture } from "./capture.ts";
 import { readDefinitions } from "./catalog.ts";
 import { originAt } from "./change-events.ts";
@@ -31,7 +32,7 @@ import {
 import type { Mark } from "./stale-keys.ts";
 import { backfillFlag, flagId } from "./table-flags.ts";
 import type { TableFormat } from "./table-format.ts";
-import { fullName, sqlName } from "./table-selection.ts";
+import { fullName, NameList, sqlName } from "./table-selection.ts";
 
 /** A chunk that keeps arriving too early is emitted anyway. The changes after it end at the same rows. */
 const rereadsMax = 10;
@@ -44,6 +45,8 @@ interface Chunk extends ChunkSnapshot {
   /** When its snapshot was taken, by the server's clock. */
   readonly micros: bigint;
 }
+
+const repairedKinds = ["stale-rows", "outdated-rows", "refused-rows"] as const;
 
 export type NextTransaction = Pick<Extract<Message, { tag: "begin" }>, "xid" | "commitMicros">;
 
@@ -92,7 +95,7 @@ export async function requestBackfill(
     throw new ConfigError(`${name} cannot be read in chunks of its key: ${fullMessage(error)}`);
   });
   const backfill = new Backfill(capture, { offset, log: () => {}, stalled: () => {} });
-  backfill.add(table.oid, withDeletes);
+  backfill.add(table.oid, withDeletes, withDeletes ? "repair" : "request");
   const { backfill_cancelled: _cancelled, ...fields } = backfill.fields;
   return {
     ...Object.fromEntries(Object.entries(offset).filter(([key]) => !key.startsWith("backfill"))),
@@ -107,6 +110,11 @@ export class Backfill implements AsyncDisposable {
   readonly #queue: number[];
   /** Those whose stale rows are deleted. */
   readonly #deleting: Set<number>;
+  /** By table. A backfill that an earlier release began has none. */
+  readonly #causes: Map<number, Cause>;
+  /** By table, what an unasked backfill is to repair. */
+  readonly #problems = new Map<number, string>();
+  readonly #accepted: NameList;
   /** Transactions that may have been emitted. A chunk that does not see them all would undo their changes. */
   readonly #emitted = new Set<number>();
   #key: string | null;
@@ -127,12 +135,15 @@ export class Backfill implements AsyncDisposable {
   /** To be added to every offset. */
   fields: SourceOffset = {};
 
+  /** Throws ConfigError. */
   constructor(capture: Capture, context: Pick<SourceContext, "log" | "stalled" | "offset">) {
     const { offset } = context;
     this.#capture = capture;
     this.#context = context;
     this.#queue = oidsIn(offset.backfill);
     this.#deleting = new Set(oidsIn(offset.backfill_deletes));
+    this.#accepted = new NameList("accept.repeated.rows", capture.options["accept.repeated.rows"]);
+    this.#causes = new Map(JSON.parse(String(offset.backfill_causes ?? "[]")));
     this.#mark = JSON.parse(String(offset.backfill_mark ?? null));
     this.#key = typeof offset.backfill_key === "string" ? offset.backfill_key : null;
     this.#rows = this.#key === null ? 0 : Number(offset.backfill_rows ?? 0);
@@ -144,6 +155,7 @@ export class Backfill implements AsyncDisposable {
     const key = isResumable && this.#key !== null && { backfill_key: this.#key };
     this.fields = {
       ...(this.#queue.length > 0 && { backfill: this.#queue.join(), ...key, backfill_rows: this.#rows }),
+      ...(this.#causes.size > 0 && { backfill_causes: JSON.stringify([...this.#causes]) }),
       ...(this.#deleting.size > 0 && { backfill_deletes: [...this.#deleting].join() }),
       ...(this.#mark !== null && { backfill_mark: JSON.stringify(this.#mark) }),
       ...(this.#isRead && { backfill_searching: true }),
@@ -156,7 +168,10 @@ export class Backfill implements AsyncDisposable {
   }
 
   /** A table that is in progress starts again, because the rows so far may be outdated. */
-  add(oid: number, withDeletes: boolean): void {
+  add(oid: number, withDeletes: boolean, cause: Cause, problem?: string): void {
+    if (this.#causes.has(oid) || !this.#queue.includes(oid))
+      this.#causes.set(oid, strongerCause(cause, this.#causes.get(oid)));
+    if (problem !== undefined) this.#problems.set(oid, problem);
     if (withDeletes) this.#deleting.add(oid);
     if (!this.#queue.includes(oid)) this.#queue.push(oid);
     if (this.#queue[0] === oid) this.#restart();
@@ -212,7 +227,7 @@ export class Backfill implements AsyncDisposable {
     const readsAgain = this.#deletes.hasFormerKeys && this.#mark!.offsets.length === 1;
     const oid = this.#queue[0]!;
     this.#nextTable();
-    if (readsAgain) this.add(oid, false);
+    if (readsAgain) this.add(oid, false, "repair");
     return [];
   }
 
@@ -230,6 +245,10 @@ export class Backfill implements AsyncDisposable {
       return null;
     });
     await session.query("ROLLBACK");
+    if (this.#chunk !== null && !(await this.#mayEmit(this.#chunk))) {
+      this.#nextTable();
+      return true;
+    }
     if (this.#chunk !== null) {
       // The stream ends at the flushed WAL. An empty commit makes an idle server flush the rest.
       const flush = "SELECT txid_current() WHERE pg_current_wal_flush_lsn() - '0/0' < $1";
@@ -238,6 +257,16 @@ export class Backfill implements AsyncDisposable {
     const waiting = `the backfill waits for a transaction that uses ${fullName(query.target.table)}`;
     this.#context.stalled(this.#chunk === null ? waiting : null);
     return this.#chunk !== null;
+  }
+
+  async #mayEmit({ query: { target }, rows }: Chunk): Promise<boolean> {
+    if (this.#causes.get(target.table.oid) !== "unasked") return true;
+    const problem = this.#problems.get(target.table.oid);
+    return await mayRepeatUnasked(
+      this.#capture,
+      { format: target.format, rows, accepted: this.#accepted },
+      problem,
+    );
   }
 
   async #currentQuery(): Promise<TableQuery | null> {
@@ -254,6 +283,9 @@ export class Backfill implements AsyncDisposable {
     this.#name = fullName(target.table);
     const query = queryOf(capture, survey, target);
     if (query.order.length === 0) throw new UnreadableTable("it has no key");
+    const isFlagged = repairedKinds.some((kind) => capture.flags.ids.has(flagId(kind, this.#name)));
+    const cause = this.#causes.get(target.table.oid);
+    if (isFlagged && cause === "request") this.#causes.set(target.table.oid, "repair");
     if (this.#key === null) capture.flags.clear(flagId("refused-rows", fullName(target.table)));
     if (this.#key === null) capture.flags.clear(flagId("missing-values", fullName(target.table)));
     if (this.#mark === null && this.#deleting.has(target.table.oid)) {
@@ -343,7 +375,8 @@ export class Backfill implements AsyncDisposable {
     // To a consumer that goes by timestamps, the rows must not look newer than the changes after them.
     this.#micros = next !== null && next.commitMicros < chunk.micros ? next.commitMicros : chunk.micros;
     const origin = originAt(lsn, "incremental", this.#micros);
-    const events = chunk.rows.map((row) => this.#capture.events.read(format, row, origin));
+    const repeats = repeatsFor(this.#capture.known, fullName(table), this.#causes.get(table.oid));
+    const events = chunk.rows.map((row) => this.#capture.events.read(format, row, origin, repeats));
     const topic = this.#mark && events[0]?.topic && this.#capture.written?.topicOf(events[0]);
     if (topic && topic !== this.#mark!.topic) this.#skipDeletes("its rows are routed to several topics");
     this.#chunk = null;
@@ -353,7 +386,8 @@ export class Backfill implements AsyncDisposable {
     if (chunk.key !== null) this.#updateFields(chunk.query.isResumable);
     else {
       this.#context.log(`the backfill has emitted the ${this.#rows} rows of ${fullName(table)}`);
-      const { flags, options } = this.#capture;
+      const { flags, options, known } = this.#capture;
+      known.note(fullName(table), { lacksRows: undefined });
       flags.clear(flagId("outdated-rows", fullName(table)));
       if (options["interval.handling.mode"] !== null)
         flags.clear(flagId("rounded-intervals", fullName(table)));
@@ -365,7 +399,8 @@ export class Backfill implements AsyncDisposable {
   }
 
   #nextTable(): void {
-    this.#deleting.delete(this.#queue.shift()!);
+    const oid = this.#queue.shift()!;
+    for (const each of [this.#deleting, this.#causes, this.#problems]) each.delete(oid);
     this.#restart();
   }
 

@@ -1,4 +1,5 @@
 // Turns rows and their changes into Debezium's change events.
+import { type RepeatReason, repeatedHeader } from "../../../base/repeated-rows.ts";
 import type { SourceRecord } from "../../connector.ts";
 import { enumSchema } from "../../data/logical-types.ts";
 import { exactNumber, type Field, type Schema, type SchemaType } from "../../data/schema.ts";
@@ -147,9 +148,14 @@ export class ChangeEvents {
   }
 
   /** Returns a record without key and value if the row is left out. */
-  read(format: TableFormat, row: Tuple, origin: Origin): SourceRecord {
+  read(format: TableFormat, row: Tuple, origin: Origin, repeats?: RepeatReason): SourceRecord {
+    const mark = repeats && { headers: { [repeatedHeader]: repeats } };
     const convert = (): SourceRecord[] => [
-      this.#record(format, { operation: "r", key: format.key(row), before: null, after: row }, origin),
+      this.#record(
+        format,
+        { operation: "r", key: format.key(row), before: null, after: row, ...mark },
+        origin,
+      ),
     ];
     return this.#converted(format, false, convert)[0] ?? {};
   }

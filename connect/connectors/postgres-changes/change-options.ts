@@ -178,13 +178,21 @@ const events = {
   "delete.stale.rows": patterns(
     "Regular expressions for the tables whose stale rows are deleted downstream.",
   ),
+  "accept.repeated.rows": patterns(
+    "Regular expressions for the consumer groups that may get a table's rows again without being asked.",
+  ),
   "accept.lossy.values": flag("Drop the lower bounds of arrays and the leading zeros of varbit.", false),
   "skip.messages.without.change": flag(
     "Omit updates that change no captured column. Requires REPLICA IDENTITY FULL.",
     false,
   ),
+  "unavailable.value.handling.mode": oneOf(
+    "Whether to read a TOAST value that an update left unchanged from the table, or to emit a placeholder.",
+    ["reselect", "placeholder"],
+    "reselect",
+  ),
   "unavailable.value.placeholder": text(
-    "Replaces a TOAST value that an update left unchanged. Prefix it with hex: to specify bytes.",
+    "Replaces such a value if it is not read. Prefix it with hex: to specify bytes.",
     "__debezium_unavailable_value",
   ),
   "decimal.handling.mode": oneOf(

@@ -3,8 +3,10 @@
 // Logical replication sends no DDL, so the offset stores each captured table's OID, partitions, key and
 // columns. Rows that the stream cannot deliver are read by a snapshot. Rows that have changed or gone without
 // an event are reported as damage, which repairs.ts acts on.
+import type { RepeatReason } from "../../../base/repeated-rows.ts";
 import type { SourceOffset } from "../../connector.ts";
 import { ConfigError } from "../../errors.ts";
+import { AppendedJson } from "./appended-json.ts";
 import type { ChangeOptions } from "./change-options.ts";
 import { changeOf, type Fingerprints, fingerprintsOf, fingerprintsOfNames } from "./column-versions.ts";
 import { hasSeen } from "./offsets.ts";
@@ -44,6 +46,10 @@ interface Entry {
   isTruncated?: true | undefined;
   /** The mark of the last search for stale keys. */
   swept?: Mark;
+  /** Why the next snapshot emits rows that the topic has had. */
+  repeats?: RepeatReason | undefined;
+  /** Set from when a backfill replaces its first snapshot until that backfill has ended. */
+  lacksRows?: true | undefined;
 }
 
 /** A difference between a table and its copies that the stream does not correct. */
@@ -88,6 +94,9 @@ interface State {
 /** Counts that every table exceeds. Statistics lag, so they cannot prove that a table has had no changes. */
 const unknownCounts: Counts = [-1, -1];
 
+/** The count of unsent inserts for a member whose inserts are published. */
+const allInserts = Number.MAX_SAFE_INTEGER;
+
 const keyText = ({ key }: KeyShape): string => Object.keys(key).join("+") || "none";
 
 export class KnownTables {
@@ -99,6 +108,11 @@ export class KnownTables {
   readonly #options: ChangeOptions;
   readonly #state: State;
   readonly #isStored: boolean;
+  readonly #tablesJson = new AppendedJson();
+  /** The names whose entries may differ from `#tablesJson`. */
+  readonly #touched: Set<string>;
+  /** The entries that have empty partitions. Null after a survey, until they are needed. */
+  #withEmpty: [string, Entry][] | null = null;
   #text: string | null = null;
 
   /** Throws ConfigError if the offset is malformed. */
@@ -112,11 +126,20 @@ export class KnownTables {
     } catch (cause) {
       throw new ConfigError("known_tables in the stored offset is malformed; remove it", null, cause);
     }
+    this.#touched = new Set(Object.keys(this.#state.tables));
   }
 
   get text(): string {
-    this.#text ??= JSON.stringify(this.#state);
+    if (this.#text !== null) return this.#text;
+    const { tables, ...rest } = this.#state;
+    for (const name of this.#touched) this.#tablesJson.set(name, tables[name]);
+    this.#touched.clear();
+    this.#text = `{"tables":${this.#tablesJson.text},${JSON.stringify(rest).slice(1)}`;
     return this.#text;
+  }
+
+  get hasHadSnapshot(): boolean {
+    return this.#state.snapshotLsn !== "0";
   }
 
   get pending(): readonly number[] {
@@ -129,8 +152,14 @@ export class KnownTables {
     return pending.length > 0 ? pending : Object.values(tables).flatMap(({ members }) => members);
   }
 
-  #set(change: Partial<State> = {}): void {
+  #set(change: Partial<State>): void {
     Object.assign(this.#state, change);
+    this.#text = null;
+  }
+
+  /** Call it for each entry that is added, changed or deleted. */
+  #touch(name: string): void {
+    this.#touched.add(name);
     this.#text = null;
   }
 
@@ -169,17 +198,42 @@ export class KnownTables {
     return this.#state.tables[name]?.swept;
   }
 
-  note(name: string, change: Pick<Entry, "swept" | "isTruncated">): void {
+  note(name: string, change: Pick<Entry, "swept" | "isTruncated" | "repeats" | "lacksRows">): void {
     Object.assign(this.#state.tables[name] ?? {}, change);
-    this.#set();
+    this.#touch(name);
+  }
+
+  repeatsOf(name: string): RepeatReason | undefined {
+    return this.#state.tables[name]?.repeats;
+  }
+
+  lacksRows(name: string): boolean {
+    return this.#state.tables[name]?.lacksRows === true;
+  }
+
+  /** Whether the table's topic has had all its rows, so that reading it again only repeats them. */
+  hasAllRows(name: string): boolean {
+    const { shape, members = [], unsent = {}, lacksRows } = this.#state.tables[name] ?? {};
+    const { pending, missed } = this.#state;
+    const hasGap = (oid: number): boolean =>
+      pending.includes(oid) || missed.includes(oid) || (unsent[oid]?.[1] ?? allInserts) !== allInserts;
+    return (
+      shape !== undefined && !lacksRows && members.length > 0 && !members.some(hasGap) && this.wantsRows(name)
+    );
+  }
+
+  /** Call it before asking for another snapshot of the table. */
+  noteRepeat(name: string, repeats: RepeatReason = "repair"): void {
+    if (this.hasAllRows(name)) this.note(name, { repeats });
   }
 
   /** Call it for each relation of the stream. Partitions appear there even if their root is published. */
   noteChanged(oid: number): void {
     this.#changed.add(oid);
-    for (const entry of Object.values(this.#state.tables).filter(({ empty }) => empty?.includes(oid))) {
+    this.#withEmpty ??= Object.entries(this.#state.tables).filter(([, { empty }]) => empty);
+    for (const [name, entry] of this.#withEmpty.filter(([, { empty }]) => empty?.includes(oid))) {
       entry.empty = entry.empty!.filter((each) => each !== oid);
-      this.#set();
+      this.#touch(name);
     }
   }
 
@@ -191,12 +245,18 @@ export class KnownTables {
       const shape = members[0]!.publishedAs && shapes.get(target.oid);
       const entry = { oid: target.oid, ...this.#membership(survey, members), ...(shape && { shape }) };
       this.#state.tables[fullName(target)] = entry;
+      this.#touch(fullName(target));
     }
     this.#set({ lastOid: survey.lastOid, firstOid: [...survey.tables.keys()].at(-1) ?? 0 });
   }
 
   /** Call it when a snapshot of all tables begins, with an LSN, and when any snapshot ends. */
   noteSnapshot(lsn: bigint | null): void {
+    const { tables, pending } = this.#state;
+    for (const entry of lsn === null ? Object.values(tables) : []) {
+      if (pending.length === 0 || entry.members.some((oid) => pending.includes(oid)))
+        entry.repeats = undefined;
+    }
     this.#set({ pending: [], ...(lsn === null ? {} : { snapshotLsn: String(lsn) }) });
   }
 
@@ -224,7 +284,9 @@ export class KnownTables {
 
   /** Takes a snapshot of a table or its partitions after the next review, whatever snapshot.mode is. */
   repair(oid: number): void {
-    const members = Object.values(this.#state.tables).find((entry) => entry.oid === oid)?.members ?? [];
+    const [name, entry] = Object.entries(this.#state.tables).find(([, each]) => each.oid === oid) ?? [""];
+    const members = entry?.members ?? [];
+    this.noteRepeat(name);
     this.#set({ pending: [...new Set([...this.#state.pending, oid, ...members])] });
   }
 
@@ -239,7 +301,7 @@ export class KnownTables {
       const entry = this.#state.tables[fullName(target)];
       if (publishedAs !== null || !entry?.members.includes(table.oid)) continue;
       entry.unsent = { [table.oid]: unknownCounts, ...entry.unsent };
-      this.#set();
+      this.#touch(fullName(target));
     }
   }
 
@@ -272,7 +334,7 @@ export class KnownTables {
       ...(old?.shape && { shape: old.shape }),
       ...(old?.swept && { swept: old.swept }),
     };
-    this.#set();
+    this.#touch(name);
     return tables[name];
   }
 
@@ -296,11 +358,13 @@ export class KnownTables {
         keyText(shape),
         `The key of ${name} has changed from ${before} to ${keyText(shape)}`,
       );
+    }
+    if (hasOtherKey || (before === "none" && keyText(shape) !== "none" && commitLsn !== null)) {
+      this.noteRepeat(name);
       this.noteMissed(entry.members);
     }
-    if (before === "none" && keyText(shape) !== "none" && commitLsn !== null) this.noteMissed(entry.members);
     if (entry.members.length === 0) entry.columns ??= fingerprintsOfNames(format.columnNames);
-    if (JSON.stringify(entry.shape) !== JSON.stringify(shape)) this.#set();
+    this.#touch(name);
     entry.shape = shape;
     return true;
   }
@@ -312,11 +376,12 @@ export class KnownTables {
     before?: Entry,
   ): Omit<Entry, "oid"> {
     const { target } = members[0]!;
+    this.#withEmpty = null;
     const isMember = (oid: number): boolean => before?.members.includes(oid) === true;
     const unsent = members.flatMap(({ table, publishedAs }): [number, Counts][] => {
       if (publishedAs !== null && !publication?.tables.get(publishedAs.oid)?.isInsertOnly) return [];
       const hasLeft = isMember(table.oid) && (publishedAs === null || before?.hasKey);
-      const inserts = publishedAs === null ? table.inserts : Number.MAX_SAFE_INTEGER;
+      const inserts = publishedAs === null ? table.inserts : allInserts;
       const [since, insertsSince] = before?.unsent?.[table.oid] ?? (hasLeft ? unknownCounts : []);
       // The server's counts start again after a crash, so a count that has grown is not trusted again.
       const baseline = (count: number, old = count): number => (count > old ? -1 : count);
@@ -404,7 +469,7 @@ export class KnownTables {
       this.noteStale(fullName(target), [table.oid, ...counts].join("_"), problem);
     }
     // Without a key, the inserts that were published would appear twice.
-    const hasGap = counts !== undefined && (counts[1] !== Number.MAX_SAFE_INTEGER || target.hasUniqueRows);
+    const hasGap = counts !== undefined && (counts[1] !== allInserts || target.hasUniqueRows);
     if (hasGap || missed.includes(table.oid)) return true;
     return !entry.members.includes(table.oid) && (table.oid <= lastOid || !isBornPublished);
   }
@@ -433,6 +498,7 @@ export class KnownTables {
       // Before a first key, rows have been emitted without a key, or with one that was not unique yet.
       const hasNewKey =
         this.#isRekeyed(entry, members[0]!.target) || (next.hasKey && entry.hasKey === false && entry.shape);
+      if (hasNewKey) this.noteRepeat(name);
       const returned = entry.members.filter(
         (oid) => entry.attached !== undefined && entry.attached[oid] !== next.attached![oid],
       );
@@ -461,11 +527,14 @@ export class KnownTables {
         const needsRows = this.#isIncomplete(entry, member, isBornPublished(member)) || hasNewKey;
         return needsRows && (isLate || this.wantsRows(name));
       });
+      if (incomplete.some(({ table }) => !entry.members.includes(table.oid))) entry.repeats = undefined;
       this.#compareVersions(entry, survey, members, incomplete.length === members.length);
       Object.assign(entry, next);
-      this.#set({ pending: [...state.pending, ...incomplete.map(({ table }) => table.oid)] });
+      if (incomplete.length > 0)
+        this.#set({ pending: [...state.pending, ...incomplete.map(({ table }) => table.oid)] });
     }
     for (const [name, entry] of Object.entries(state.tables)) {
+      this.#touch(name);
       if (groups.has(name)) continue;
       const table = survey.tables.get(entry.oid);
       if (table && fullName(table) !== name && entry.shape && entry.members.length > 0)

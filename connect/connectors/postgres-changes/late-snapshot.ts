@@ -37,17 +37,21 @@ export async function* readPending(
     if (pending.length === 0) continue;
     const isWhole = pending.length === target.members.length;
     const mayBackfill = isWhole && !server.isStandby && queryOf(capture, survey, target).order.length > 0;
-    if (mayBackfill && (isBusy || capture.rowsIn(target.table.oid) >= rowsMax)) {
-      backfill.add(target.table.oid, false);
+    const name = fullName(target.table);
+    const skip = (): void => {
+      known.note(name, known.repeatsOf(name) ? { repeats: undefined } : { lacksRows: true });
       known.skipSnapshot(pending);
+    };
+    if (mayBackfill && (isBusy || capture.rowsIn(target.table.oid) >= rowsMax)) {
+      backfill.add(target.table.oid, false, "repair");
+      skip();
       continue;
     }
     await checkReadable(capture, survey, [target]).catch((error: unknown) => {
       if (!(error instanceof UnreadableTable)) throw error;
-      const name = fullName(target.table);
       const problem = `Consumers lack the existing rows of ${name}, because ${fullMessage(error)}`;
       flags.raise(backfillFlag(flags, name, false, problem));
-      known.skipSnapshot(pending);
+      skip();
     });
   }
   if (known.pending.length === 0) return;

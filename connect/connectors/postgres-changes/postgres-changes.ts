@@ -106,7 +106,12 @@ async function* readWithSlot(context: Context, deps: StreamDeps, stored: StoredS
   context.stalled(null);
   const targets = await capture.targets(survey);
   capture.requireProtection(targets);
-  if (needsSnapshot && !resumes) known.noteSnapshot(survey.lsn);
+  if (needsSnapshot && !resumes) {
+    const isAgain = stored.snapshot === "complete" && known.hasHadSnapshot;
+    for (const name of isAgain ? known.names : [])
+      known.noteRepeat(name, resumed.hasGap ? "repair" : "request");
+    known.noteSnapshot(survey.lsn);
+  }
   if (needsSnapshot) await checkReadable(capture, survey, targets);
   if (survey.publication === null && resumed.position !== null) {
     warn(`The slot cannot deliver changes from before the creation of ${ownership.publication}.`);

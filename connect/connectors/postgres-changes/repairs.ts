@@ -38,14 +38,13 @@ export class Repairs {
   }
 
   #settle({ name, problem, isStale }: Damage): void {
-    const { flags, known, options, warn } = this.#capture;
+    const { flags, known, options } = this.#capture;
     const format = this.#capture.formats.get(name);
     const oid = known.oidOf(name);
     const isSmall = known.wantsRows(name) && this.#capture.rowsIn(oid) < options["backfill.auto.max.rows"];
     const isAutomatic = isStale ? this.#mirrored.matches(name) : isSmall && this.#isCopied(format);
     if (this.#backfill.covers(oid, isStale) || (isAutomatic && format?.keySchema)) {
-      if (!isStale) warn(`${problem}, so its rows are emitted again.`);
-      this.#backfill.add(oid, isStale);
+      this.#backfill.add(oid, isStale, isStale ? "repair" : "unasked", problem);
       return;
     }
     const harm = isStale ? `keep rows that ${name} no longer has` : "still have the earlier values";
@@ -108,7 +107,8 @@ export class Repairs {
     const mode = options["interval.handling.mode"];
     for (const name of mode === null ? [] : flagged(flags, "rounded-intervals")) {
       if (mode === "numeric") flags.clear(flagId("rounded-intervals", name));
-      else if (!this.#backfill.covers(oids.get(name)!, false)) this.#backfill.add(oids.get(name)!, false);
+      else if (!this.#backfill.covers(oids.get(name)!, false))
+        this.#backfill.add(oids.get(name)!, false, "repair");
     }
   }
 }

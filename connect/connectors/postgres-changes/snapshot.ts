@@ -1,5 +1,6 @@
 // Reads the rows that the tables already have, in primary key order so that it can be resumed.
 import { setTimeout as delay } from "node:timers/promises";
+import type { RepeatReason } from "../../../base/repeated-rows.ts";
 import type { SourceOffset, SourceRecord } from "../../connector.ts";
 import { ConfigError, fullMessage, retriable } from "../../errors.ts";
 import type { Capture, Target } from "./capture.ts";
@@ -8,6 +9,7 @@ import { type Origin, originAt } from "./change-events.ts";
 import { type Position, type SnapshotProgress, snapshotOffset, streamOffset } from "./offsets.ts";
 import type { Tuple } from "./pgoutput.ts";
 import { type Session, type Stalls, sqlStateOf } from "./session.ts";
+import { flagId } from "./table-flags.ts";
 import {
   fullName,
   NameList,
@@ -95,16 +97,21 @@ function queriesOf(capture: Capture, survey: Survey, targets: readonly Target[])
     .map((query) => (query.isResumable ? query : { ...query, order: [] }));
 }
 
+/** The statements that give the role the privilege which this error is about. */
+export function grantFor({ options }: Capture, table: TableName, error: unknown): string {
+  const role = sqlIdentifier(options["database.user"]);
+  return /row-level security/.test(fullMessage(error))
+    ? `ALTER ROLE ${role} BYPASSRLS`
+    : `GRANT USAGE ON SCHEMA ${sqlIdentifier(table.schema)} TO ${role}; ` +
+        `GRANT SELECT ON ${sqlName(table)} TO ${role}`;
+}
+
 /** Fails unless the role can see every row. In a transaction, it also locks the table. */
-async function select({ session, options }: Capture, query: TableQuery, limit: number): Promise<Tuple[]> {
-  return await session.tuples(`${query.select} LIMIT ${limit}`).catch((error: unknown) => {
+async function select(capture: Capture, query: TableQuery, limit: number): Promise<Tuple[]> {
+  return await capture.session.tuples(`${query.select} LIMIT ${limit}`).catch((error: unknown) => {
     if (!sqlStateOf(error).startsWith("42")) throw error;
     const { table } = query.target;
-    const role = sqlIdentifier(options["database.user"]);
-    const remedy = /row-level security/.test(fullMessage(error))
-      ? `ALTER ROLE ${role} BYPASSRLS`
-      : `GRANT USAGE ON SCHEMA ${sqlIdentifier(table.schema)} TO ${role}; ` +
-        `GRANT SELECT ON ${sqlName(table)} TO ${role}`;
+    const remedy = grantFor(capture, table, error);
     const advice = sqlStateOf(error) === "42501" ? `; exclude the table, or run: ${remedy}` : "";
     throw new UnreadableTable(`the snapshot cannot read ${fullName(table)}: ${fullMessage(error)}${advice}`);
   });
@@ -231,6 +238,7 @@ interface HeldRow {
   readonly query: TableQuery;
   readonly row: Tuple;
   readonly marker: Marker;
+  readonly repeats: RepeatReason | undefined;
 }
 
 /**
@@ -259,8 +267,12 @@ export async function* readSnapshot(
     );
   }
   const origin = originAt(position?.lsn ?? null);
-  const eventOf = ({ query, row }: HeldRow, snapshot: Marker, offset: SourceOffset): SourceRecord => ({
-    ...capture.events.read(query.target.format, row, { ...origin, snapshot, nowMs: Date.now() }),
+  const eventOf = (
+    { query, row, repeats }: HeldRow,
+    snapshot: Marker,
+    offset: SourceOffset,
+  ): SourceRecord => ({
+    ...capture.events.read(query.target.format, row, { ...origin, snapshot, nowMs: Date.now() }, repeats),
     offset,
   });
   // A row's marker and offset depend on what follows it, so one row is always held back.
@@ -269,6 +281,9 @@ export async function* readSnapshot(
     const { table } = query.target;
     const after = table.oid === progress?.table ? progress.key : null;
     log(`${after === null ? "starting" : "resuming"} the snapshot of ${fullName(table)}`);
+    const repeats = capture.known.repeatsOf(fullName(table));
+    if (after === null && capture.known.pending.length === 0)
+      capture.flags.clear(flagId("missing-values", fullName(table)));
     const read = await rowsAfter(capture, query, after);
     for await (const page of pagesOf(capture, read)) {
       capture.known.admit(query.target.format, null);
@@ -281,7 +296,7 @@ export async function* readSnapshot(
           records.push(eventOf(held, marker, snapshotOffset(position, { table: table.oid, key })));
         }
         const first: Marker = held === null && progress === null ? "first" : "first_in_data_collection";
-        held = { query, row, marker: continues || after !== null ? "true" : first };
+        held = { query, row, repeats, marker: continues || after !== null ? "true" : first };
       }
       if (records.length > 0) yield records;
     }
