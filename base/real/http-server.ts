@@ -50,7 +50,7 @@ export interface HttpListenerOptions extends HttpSecurity {
   /** True if `handle` checks `caller.mayWrite`, because the method does not show whether a request writes. */
   readonly checksWritersItself?: boolean;
   /** A client that sends `Expect: 100-continue` for a larger body is refused at once. See also `readBody`. */
-  readonly bodyBytesMax: number;
+  readonly bodyBytesMax: number | ((request: IncomingMessage) => number);
   /** Unlimited by default. */
   readonly connectionsMax?: number;
   /** How long a client may take to send a request. This and the next two default to Node's values. */
@@ -124,7 +124,9 @@ export async function listenHttp(options: HttpListenerOptions): Promise<HttpList
         if (caller.status === 401) response.setHeader("www-authenticate", options.logins!.challenges);
         return options.refuse(caller, response);
       }
-      if (expectsContinue && declaredBytes(request) <= options.bodyBytesMax) response.writeContinue();
+      const { bodyBytesMax: limit } = options;
+      if (expectsContinue && declaredBytes(request) <= (typeof limit === "number" ? limit : limit(request)))
+        response.writeContinue();
       await options.handle(request, response, caller);
     } catch {
       response.destroy();

@@ -10,10 +10,12 @@ import { redactorOf, resolveConnector } from "../config/resolve-connector.ts";
 import { redactTree } from "../config/secrets.ts";
 import type { SourceOffset, SourcePartition } from "../connector.ts";
 import { isObject } from "../data/schema.ts";
+import { OffsetStore, type SendOffsets } from "../runtime/offset-store.ts";
 import {
   mergeOffsets,
   type OwnOffsetsTopic,
   ownOffsetsTopic,
+  ownStore,
   withOwnOffsets,
 } from "../runtime/own-offsets.ts";
 import { type ConnectorEntry, configRecords } from "../state/config-state.ts";
@@ -123,7 +125,7 @@ export class OffsetsApi {
       return ok({ offsets });
     }
     const stored = await this.#sourceOffsets(entry.name, settings);
-    return ok({ offsets: stored.map(({ key: _key, ...shown }) => shown) });
+    return ok({ offsets: stored.map(({ key: _key, pieces: _pieces, ...shown }) => shown) });
   };
 
   async #sourceOffsets(name: string, settings: ConnectorSettings | null): Promise<StoredSourceOffset[]> {
@@ -156,15 +158,24 @@ export class OffsetsApi {
     changesOf: (table: OffsetTable) => readonly GivenOffset[],
   ): Promise<void> {
     const { state, env } = this.#deps.herder;
-    const records = (table: OffsetTable) =>
-      changesOf(table).map(({ partition, offset }) => table.record(name, partition, offset));
+    const { connection, offsetsTopic } = this.#deps.context;
+    const write = (store: OffsetStore, table: OffsetTable, send: SendOffsets): Promise<void> => {
+      const changes = changesOf(table).map(({ partition, offset }) => ({
+        ...table.placeOf(name, partition),
+        offset,
+      }));
+      store.prefersWhole = true;
+      return store.write(changes, send);
+    };
     const own = this.#ownTopic(settings);
     await state.offsetsOf(name);
-    await state.writeOffsets(records(state.offsets));
+    await write(new OffsetStore(env, connection, offsetsTopic, name), state.offsets, (all) =>
+      state.writeOffsets(all),
+    );
     if (own === null) return;
     await withOwnOffsets(env, own, async (topic) => {
       await topic.offsetsOf(name);
-      await topic.write(records(topic.table));
+      await write(ownStore(env, own, name), topic.table, topic.write);
     });
   }
 

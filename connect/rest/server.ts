@@ -22,7 +22,9 @@ import { jsonText, parseJson } from "../data/json-text.ts";
 import { fullMessage } from "../errors.ts";
 import { ApiError, type ApiRequest, type ApiResponse, apiErrorOf, type Routes } from "./api-error.ts";
 
-const bodyBytesMax = 4 * 1024 * 1024;
+/** An offset can describe thousands of tables, and must be accepted as it was shown. */
+const bodyBytesMax = ({ method, url = "" }: IncomingMessage): number =>
+  (method === "PATCH" && /^\/connectors\/[^/?]+\/offsets\b/.test(url) ? 128 : 4) * 1024 * 1024;
 const forwardMs = 90_000;
 
 type ListenerSettings = Pick<WorkerSettings, "listen" | "advertised" | "allowedHosts">;
@@ -30,7 +32,7 @@ type Callers = WeakMap<IncomingMessage, Pick<ApiRequest, "isReader" | "sender">>
 type App = Hono<{ Bindings: HttpBindings }>;
 
 async function readJson(incoming: IncomingMessage): Promise<unknown> {
-  const body = await readBody(incoming, bodyBytesMax);
+  const body = await readBody(incoming, bodyBytesMax(incoming));
   if (!isUtf8(body)) throw new ApiError(400, "The body is not valid UTF-8.");
   const text = new TextDecoder().decode(body);
   if (text.trim() === "") return undefined;

@@ -11,6 +11,7 @@ import { readWorkerSettings } from "../config/worker-settings.ts";
 import { ConfigError } from "../errors.ts";
 import type { Config } from "../options.ts";
 import { canonicalText, OffsetTable, type StoredSourceOffset } from "../state/offset-table.ts";
+import { OffsetStore } from "./offset-store.ts";
 import { barrierKeys, TableTopic } from "./table-topic.ts";
 
 export interface OwnOffsetsTopic {
@@ -49,6 +50,9 @@ export function ownOffsetsTopic(
   return { topic, connection, clients, partitions: partitions.offsets, replicationFactor: replicas.offsets };
 }
 
+export const ownStore = (env: ClientEnv, own: OwnOffsetsTopic, connector: string): OffsetStore =>
+  new OffsetStore(env, adminOptions(own.clients, "producer", own.connection), own.topic, connector);
+
 /** Opens the topic for the duration of `use`, and creates it if it is missing. */
 export async function withOwnOffsets<T>(
   env: ClientEnv,
@@ -85,11 +89,17 @@ export async function withOwnOffsets<T>(
   }
 }
 
+/** The pieces of both topics are listed, because a task cleans up both. */
 export function mergeOffsets(
   shared: readonly StoredSourceOffset[],
   own: readonly StoredSourceOffset[],
 ): StoredSourceOffset[] {
-  return [...new Map([...shared, ...own].map((item) => [canonicalText(item.partition), item])).values()];
+  return [...Map.groupBy([...shared, ...own], ({ partition }) => canonicalText(partition)).values()].map(
+    (both) => {
+      const pieces = both.flatMap((item) => item.pieces ?? []);
+      return { ...both.at(-1)!, ...(pieces.length > 0 && { pieces }) };
+    },
+  );
 }
 
 /** Whether a source partition has an offset in both topics, and not the same one. */

@@ -24,7 +24,7 @@ interface Letter {
   readonly original: ReadBytes | null;
 }
 
-function isTooLarge(error: unknown): boolean {
+export function isTooLarge(error: unknown): boolean {
   return (
     hasClientCode(error, "RECORD_TOO_LARGE") ||
     hasBrokerCode(error, "MESSAGE_TOO_LARGE") ||

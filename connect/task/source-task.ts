@@ -4,16 +4,18 @@ import { sleep, withTimeout } from "../../base/with-timeout.ts";
 import { hasBrokerCode } from "../../client/core.ts";
 import { AdminClient, ProducerClient } from "../../client/shells.ts";
 import { adminOptions } from "../config/client-settings.ts";
-import type { Source } from "../connector.ts";
+import type { Source, SourceOffset } from "../connector.ts";
 import { ConfigError } from "../errors.ts";
+import { OffsetStore, type SendOffsets } from "../runtime/offset-store.ts";
 import {
   mergeOffsets,
   type OwnOffsetsTopic,
   offsetsDiffer,
   ownOffsetsTopic,
+  ownStore,
   withOwnOffsets,
 } from "../runtime/own-offsets.ts";
-import { canonicalText, offsetRecord, type StoredSourceOffset } from "../state/offset-table.ts";
+import { canonicalText, type OffsetPlace, type StoredSourceOffset } from "../state/offset-table.ts";
 import { connectorContext } from "./connector-context.ts";
 import { ErrorPolicy } from "./error-policy.ts";
 import { OutputTopics } from "./output-topics.ts";
@@ -154,14 +156,14 @@ export class SourceTask implements RunningTask {
       const key = canonicalText(partition);
       if (found?.isMalformed) {
         throw new Error(
-          `the stored offset of ${key} is not JSON; stop the connector, then alter or reset it`,
+          `the stored offset of ${key} is not JSON or not whole; stop the connector, then alter or reset it`,
         );
       }
       return { key, partition, found };
     });
     // Offsets stay under the key that they have, because the topic is partitioned and compacted by key.
     const storedNames = new Map(partitions.map(({ key, partition, found }) => [key, found ?? { partition }]));
-    const writer = this.#writer(storedNames, producer, own);
+    const { writer, finish } = this.#writer(storedNames, producer, own);
     const errors = new ErrorPolicy(task, stalls, signal);
     const context = connectorContext(task, signal);
     const shared = {
@@ -184,45 +186,75 @@ export class SourceTask implements RunningTask {
     await this.#stopped.promise;
     const stopping = Promise.all([...this.#readers.values()].map((reader) => reader.stop()));
     this.#gate.open();
-    await withTimeout(task.env.clock, task.settings.policy.stopTimeoutMs * abandonShare, stopping);
+    await withTimeout(
+      task.env.clock,
+      task.settings.policy.stopTimeoutMs * abandonShare,
+      stopping.then(finish),
+    );
   }
 
+  /** Call `finish` when the readers have ended. */
   #writer(
-    partitions: ReadonlyMap<string, Pick<StoredSourceOffset, "partition" | "key">>,
+    partitions: ReadonlyMap<string, OffsetPlace>,
     producer: ProducerClient,
     own: OwnOffsetsTopic | null,
-  ): SourceWriter {
+  ): { readonly writer: SourceWriter; readonly finish: () => Promise<void> } {
     const task = this.#task;
     const { settings, connector, connection, env } = task;
-    const offsetRecords = (offsets: Offsets) =>
-      [...offsets].map(([name, offset]) => {
-        const { partition, key } = partitions.get(name)!;
-        return offsetRecord(connector, partition, offset, key);
-      });
+    const changesOf = (offsets: Offsets) =>
+      [...offsets].map(([name, offset]) => ({ ...partitions.get(name)!, offset }));
+    const shared = new OffsetStore(env, connection, task.offsetsTopic, connector);
+    const store = own === null ? shared : ownStore(env, own, connector);
+    const latest = new Map<string, SourceOffset>();
     // As in Kafka Connect, the worker's topic gets a copy, so that offsets.storage.topic can be removed
     // again.
     const mirror = own === null || own.topic === task.offsetsTopic ? null : this.#producer({});
+    const uncopied = new Map<string, SourceOffset>();
+    let copying = Promise.resolve();
+    const copy = async (): Promise<void> => {
+      const changes = changesOf(uncopied);
+      uncopied.clear();
+      if (changes.length > 0) await shared.write(changes, (all) => sendAll(mirror!, shared.topic, all));
+    };
     const deps = {
       task,
       producer,
-      offsetRecords,
+      writeOffsets: (offsets: Offsets, send: SendOffsets): Promise<void> => {
+        for (const [key, offset] of offsets) latest.set(key, offset);
+        return store.write(changesOf(offsets), send);
+      },
       stalls: this.#stalls,
-      offsetsTopic: own?.topic ?? task.offsetsTopic,
+      offsetsTopic: store.topic,
       onError: this.#fail,
       onStored: (offsets: Offsets): void => {
         for (const [key, offset] of offsets) this.#readers.get(key)?.notifyStored(offset);
         if (mirror === null) return;
-        sendAll(mirror, task.offsetsTopic, offsetRecords(offsets)).catch((error: Error) => {
+        for (const [key, offset] of offsets) uncopied.set(key, offset);
+        copying = copying.then(copy).catch((error: Error) => {
           env.log.warn({ reason: error.message }, `could not copy offsets to ${task.offsetsTopic}`);
         });
       },
     };
-    if (settings.isExactlyOnce) return new TransactionalSourceWriter(deps, this.#stopping.signal);
     const { bootstrap } = connection;
     const isElsewhere = own === null && (settings.clients.producer.bootstrap ?? bootstrap) !== bootstrap;
-    const writer = new PlainSourceWriter(deps, isElsewhere ? this.#producer({}) : producer);
-    void this.#storePeriodically(writer);
-    return writer;
+    const writer = settings.isExactlyOnce
+      ? new TransactionalSourceWriter(deps, this.#stopping.signal)
+      : new PlainSourceWriter(deps, isElsewhere ? this.#producer({}) : producer);
+    if (writer instanceof PlainSourceWriter) void this.#storePeriodically(writer);
+    const splitOffsets = () => [...latest].filter(([key]) => store.isSplit(partitions.get(key)!));
+    // The next task may run on a worker that knows no pieces.
+    const finish = async (): Promise<void> => {
+      if (splitOffsets().length > 0) {
+        await writer.drain();
+        this.#readers.clear();
+        store.prefersWhole = shared.prefersWhole = true;
+        for (const [partitionKey, offset] of splitOffsets())
+          void writer.write({ partitionKey, records: [], offset });
+        await writer.drain();
+      }
+      await withTimeout(env.clock, closeMs, copying);
+    };
+    return { writer, finish };
   }
 
   async #storePeriodically(writer: PlainSourceWriter): Promise<void> {

@@ -1,8 +1,10 @@
 // shell: writes the records of a source and then their offsets, or both in one transaction.
-import { asError } from "../../client/core.ts";
+import { asError, hasBrokerCode } from "../../client/core.ts";
 import { type ProducerClient, WakeSignal } from "../../client/shells.ts";
 import type { SourceOffset } from "../connector.ts";
+import type { SendOffsets } from "../runtime/offset-store.ts";
 import type { SourceOffsetRecord } from "../state/offset-table.ts";
+import { isTooLarge } from "./dead-letter-writer.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import { SourceOffsets } from "./source-offsets.ts";
 import { type Stalls, stallDelayMs } from "./stalls.ts";
@@ -36,7 +38,7 @@ export interface WriterDeps {
   readonly stalls: Stalls;
   readonly producer: ProducerClient;
   readonly offsetsTopic: string;
-  readonly offsetRecords: (offsets: Offsets) => SourceOffsetRecord[];
+  readonly writeOffsets: (offsets: Offsets, send: SendOffsets) => Promise<void>;
   readonly onStored: (offsets: Offsets) => void;
   readonly onError: (error: Error) => void;
 }
@@ -58,6 +60,13 @@ export function sendAll(
       .enqueueAll(topic, records, (error) => (error === null ? resolve() : reject(error)))
       ?.catch(reject);
   });
+}
+
+function storeRemedy(topic: string, error: unknown): string {
+  if (hasBrokerCode(error, "TOPIC_AUTHORIZATION_FAILED"))
+    return `Allow the connector's producer to write ${topic}`;
+  if (!isTooLarge(error)) return `Check that ${topic} exists and accepts records`;
+  return `Raise max.message.bytes of ${topic}, and the connector's producer.override.max.request.size`;
 }
 
 /** At least once: offsets are stored after their records, so a crash can repeat the last ones. */
@@ -122,17 +131,21 @@ export class PlainSourceWriter implements SourceWriter {
   }
 
   async #store(): Promise<void> {
-    const { task, stalls, offsetsTopic, offsetRecords, onStored } = this.#deps;
+    const { task, stalls, offsetsTopic, writeOffsets, onStored } = this.#deps;
     const offsets = this.#offsets.take();
     if (offsets.size === 0) return;
     try {
-      const sent = sendAll(this.#offsetsProducer, offsetsTopic, offsetRecords(offsets));
+      const sent = writeOffsets(offsets, (records) => sendAll(this.#offsetsProducer, offsetsTopic, records));
       await stalls.during(`waiting for Kafka to store offsets in ${offsetsTopic}`, sent);
     } catch (error) {
       const reason = asError(error).message;
       task.metrics.commitFailures++;
       this.#offsets.putBack(offsets);
-      stalls.set("offsets", `could not store offsets, retrying: ${reason}`);
+      const harm = "Until then, a restart repeats records, and the source cannot release what it has sent";
+      stalls.set(
+        "offsets",
+        `could not store offsets, retrying: ${reason}. ${storeRemedy(offsetsTopic, error)}. ${harm}`,
+      );
       task.env.log.warn({ reason }, "could not store offsets");
       return;
     }
@@ -208,14 +221,21 @@ export class TransactionalSourceWriter implements SourceWriter {
   }
 
   async #commit(chunks: readonly Chunk[]): Promise<void> {
-    const { task, producer, offsetsTopic, offsetRecords, onStored } = this.#deps;
+    const { task, producer, offsetsTopic, writeOffsets, onStored } = this.#deps;
     const records = chunks.flatMap((chunk) => chunk.records);
     const offsets = new Map(
       chunks.flatMap(({ partitionKey, offset }) => (offset === null ? [] : [[partitionKey, offset]])),
     );
     await producer.transaction(async (transaction) => {
       for (const [topic, group] of byTopic(records)) await transaction.enqueueAll(topic, group);
-      if (offsets.size > 0) await transaction.enqueueAll(offsetsTopic, offsetRecords(offsets));
+      if (offsets.size === 0) return;
+      await writeOffsets(offsets, (all) => transaction.enqueueAll(offsetsTopic, all)).catch(
+        (cause: unknown) => {
+          throw isTooLarge(cause)
+            ? new Error(`could not store offsets. ${storeRemedy(offsetsTopic, cause)}`, { cause })
+            : cause;
+        },
+      );
     });
     task.metrics.recordsWritten += records.length;
     task.metrics.commits++;
