@@ -1,5 +1,5 @@
 // Notices the changes to a table's columns that alter its rows without an event: a new column with a default,
-// a rename, a conversion, and a renamed enum label. Every offset has each column's fingerprint, so those are
+// a rename, a conversion, and a renamed enum label. The offset has each column's fingerprint, so those are
 // short.
 import { createHash } from "node:crypto";
 import type { ColumnVersion } from "./table-selection.ts";
