@@ -70,3 +70,28 @@ test("a setting beside config is refused, but other fields may stay", () => {
   expect(() => read({ "column.exclude.list": "card" })).toThrow('move it into "config"');
   expect(read({ tasks: [], type: "sink", comment: "See the wiki." }).config).toEqual({ name: "c" });
 });
+
+test.each([
+  '// Orders\n{"name":"c","url":"http://a/*b*/#c,}"}',
+  '\uFEFF/* The "orders"\r\n// */\r\n{"name":"c", // "name":"d",\r\n"url":"http://a/*b*/#c,}"}',
+  '# It\'s "new\r{"name":"c","config":{"url":"http://a/*b*/#c,}",\r// "topic":"t"\r},} // End',
+  "# {\nname=c\nurl=http://a/*b*/#c,}",
+])("a connector file may have comments: %j", (text) => {
+  expect(readConnectorFile(text, "c.json").config).toEqual({ name: "c", url: "http://a/*b*/#c,}" });
+});
+
+test.each([
+  ['/* a\nb */ {\n"name":"c"\n"password":"secret"}', "line 4: Expected ',' or '}' after property value"],
+  ['// a\n{\n"name":"c",\n"password":secret,\n"b":1}', "line 4: Unexpected token 's'"],
+  ['{\n"name":"c",\n"password":\n', "line 3: Unexpected end of JSON input"],
+  ['```json\n{"name":"c"}\n```', "line 1: Unexpected token '`'"],
+  ['\n/* a\n{"name":"c"}', "line 2: Unexpected token '/'"],
+])("broken JSON is refused with its line, and without its values: %j", (text, problem) => {
+  expect(() => readConnectorFile(text, "c.json")).toThrow(
+    expect.objectContaining({ message: `c.json is not valid JSON: ${problem}` }),
+  );
+});
+
+test("a list of connectors is refused as such", () => {
+  expect(() => readConnectorFile('[{"name":"c"}]', "c.json")).toThrow("c.json should have one JSON object");
+});

@@ -65,14 +65,48 @@ export function readConfigObject(given: unknown): Config {
   );
 }
 
-function settingsIn(text: string, file: string): Readonly<Record<string, unknown>> {
-  if (!text.trimStart().startsWith("{")) return parseProperties(text);
-  let json: Readonly<Record<string, unknown>>;
+/** Replaces the matches outside strings by spaces, so that everything else keeps its line. */
+const blank = (text: string, pattern: RegExp): string =>
+  text.replace(
+    new RegExp(`("(?:[^"\\\\\\n]|\\\\.)*")|${pattern.source}`, "g"),
+    (found, string?: string) => string ?? found.replace(/[^\n]/g, " "),
+  );
+
+/** The parser's complaint, without the text that it quotes, which can be a password. */
+function jsonProblem(text: string): string | undefined {
   try {
-    json = parseJson(text) as Readonly<Record<string, unknown>>;
+    parseJson(text);
   } catch (error) {
-    throw new ConfigError(`${file} is not valid JSON: ${(error as Error).message}`);
+    return (error as Error).message.replace(/, (\.\.\.)?".* is not valid JSON$/s, "");
   }
+}
+
+/**
+ * Reads JSON that may have comments and trailing commas. Returns undefined for properties, which may be
+ * in a .json file if they have a name. Throws ConfigError.
+ */
+export function configJson(given: string, file: string): unknown {
+  const bare = blank(withoutMark(given).replace(/\r\n?/g, "\n"), /(?:\/\/|#).*|\/\*[\s\S]*?\*\//);
+  const isMeant = file.endsWith(".json") && !/^\s*name\b/m.test(bare);
+  if (!isMeant && !/^\s*(\[\s*)?\{/.test(bare)) return undefined;
+  const text = blank(bare, /,(?=\s*[}\]])/).trimEnd();
+  const problem = jsonProblem(text);
+  if (problem === undefined) return parseJson(text);
+  // Not every message has a position.
+  const lines = text.split("\n");
+  const isReached = (_: string, at: number) => jsonProblem(lines.slice(0, at + 1).join("\n")) === problem;
+  const isCut = problem.includes("end of JSON");
+  const line = /\(line (\d+)/.exec(problem)?.[1] ?? (isCut ? lines.length : lines.findIndex(isReached) + 1);
+  throw new ConfigError(
+    `${file} is not valid JSON: line ${line}: ${problem.replace(/( in JSON)? at position.*/, "")}`,
+  );
+}
+
+function settingsIn(text: string, file: string): Readonly<Record<string, unknown>> {
+  const json = configJson(text, file);
+  if (json === undefined) return parseProperties(text);
+  if (!isObject(json))
+    throw new ConfigError(`${file} should have one JSON object, which describes one connector`);
   const { name, config, initial_state: state } = json;
   if (!isObject(config)) return json;
   // Fields that are not settings may stay, such as `tasks` in a response of the REST API, or a comment.

@@ -4,11 +4,11 @@ import { dirname, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import {
   configFileText,
+  configJson,
   type NewConnector,
   parseProperties,
   readConnectorFile,
 } from "../../../connect/config/properties.ts";
-import { parseJson } from "../../../connect/data/json-text.ts";
 import type { Config } from "../../../connect/options.ts";
 import { portablePath } from "../../../connect/real/own-modules.ts";
 import {
@@ -51,24 +51,19 @@ function inFile<T>(path: string, run: () => T): T {
   try {
     return run();
   } catch (error) {
-    // The JSON parser quotes the text around a mistake, which can be a password.
-    const message = (error as Error).message.replace(/, (\.\.\.)?".* is not valid JSON$/s, "");
+    const { message } = error as Error;
     throw new UsageError(message.startsWith(path) ? message : `${path}: ${message}`);
   }
 }
 
 function read(path: string): ReadFile {
   const text = inFile(path, () => configFileText(readFileSync(path)));
-  try {
-    return { path, text, json: parseJson(text) };
-  } catch {
-    return { path, text, json: undefined };
-  }
+  return { path, text, json: inFile(path, () => configJson(text, path)) };
 }
 
 /** Throws UsageError. */
 export function readWorkerFile(path: string): Config {
-  return inFile(path, () => parseProperties(read(path).text));
+  return inFile(path, () => parseProperties(configFileText(readFileSync(path))));
 }
 
 /** Throws UsageError. */
