@@ -121,6 +121,11 @@ export interface SourceContext<Options = unknown, Offset = SourceOffset> extends
    * the record is skipped and the task continues, so it should raise a flag and be able to read it again.
    */
   readonly onRefused?: (listener: (record: SourceRecord<Offset>, reason: string) => boolean) => void;
+  /**
+   * Sets the function that is called with the first record for a missing topic. If the topic will hold a copy
+   * of a table, it returns the records that would delete this row, and the topic is created compacted.
+   */
+  readonly onNewTopic?: (deletesOf: (record: SourceRecord, topic: string) => readonly SourceRecord[]) => void;
   /** A preview and `tryOut` have none. */
   readonly written?: WrittenTopics;
 }

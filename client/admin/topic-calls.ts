@@ -38,6 +38,8 @@ export interface CreatedTopic {
   readonly partitions: number;
   /** -1 if the broker did not report it. */
   readonly replicationFactor: number;
+  /** With `validateOnly`: all the settings that it would have, as far as the broker reports them. */
+  readonly configs?: Readonly<Record<string, string | null>>;
 }
 
 export interface TopicListing {
@@ -184,11 +186,14 @@ export async function createTopics(
     },
     check: (rows) => throwFailures("create topic", rows),
   });
-  return created.map(({ name, topicId, numPartitions: partitions, replicationFactor }) => ({
+  return created.map(({ name, topicId, numPartitions: partitions, replicationFactor, configs }) => ({
     name,
     topicId,
     partitions,
     replicationFactor,
+    ...(rest.validateOnly && {
+      configs: Object.fromEntries(configs?.map((it) => [it.name, it.value]) ?? []),
+    }),
   }));
 }
 

@@ -14,6 +14,7 @@ import type { TopicCreation } from "../config/framework-settings.ts";
 import { DataError, fullMessage, isTransient, retriable } from "../errors.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import { StageError } from "./stage-error.ts";
+import { compactedConfigs, withNullKey } from "./table-topics.ts";
 import { type TopicDeps, TopicKeys } from "./topic-keys.ts";
 
 /** Upper bounds for what the encoding adds to a record in a batch of its own, and to each header. */
@@ -40,6 +41,8 @@ interface TopicLimits {
   /** The age at which retention deletes a record, going by the record's own timestamp. */
   readonly ageMaxMs: number;
   readonly isCompacted: boolean;
+  /** Whether compaction spares recent records. */
+  readonly hasLag?: boolean;
 }
 
 interface OpenTopic {
@@ -72,7 +75,7 @@ export class OutputTopics {
   admitted(given: ConvertedRecord): ConvertedRecord | null {
     const open = this.#topics.get(given.topic);
     const record = open === undefined ? null : placed(open, given);
-    if (open === undefined || record === null) return null;
+    if (open === undefined || record === null || (record.key === null && open.limits.hasLag)) return null;
     this.#checkAge(open, record);
     const { key, value, headers = [], timestamp = 0, partition = 0 } = record;
     let bytes = recordOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0);
@@ -90,18 +93,26 @@ export class OutputTopics {
 
   /**
    * Resolves with the record to send once its topic exists. Rejects with StageError if it can never be
-   * written.
+   * written. A source that has its topics compacted passes `isTable`, which is asked about a missing one.
    */
-  async admit(given: ConvertedRecord): Promise<ConvertedRecord> {
+  async admit(given: ConvertedRecord, isTable?: () => boolean): Promise<ConvertedRecord> {
     const { topic } = given;
-    if (!this.#topics.has(topic)) await this.#once(`write to the topic ${topic}`, () => this.#open(topic));
+    const plain = isTable && withNullKey(given, this.#deps.task.steps.key);
+    if (!this.#topics.has(topic)) {
+      await this.#once(`write to the topic ${topic}`, () => this.#open(topic, plain ? isTable : undefined));
+    }
     const open = this.#topics.get(topic)!;
+    const needsKey = given.key === null && open.limits.hasLag && plain;
+    if (needsKey) {
+      const fate = "get the key null, and all but the last are removed after min.compaction.lag.ms";
+      this.#deps.warn(`${topic} is compacted, so its records without a key ${fate}`);
+    }
     if (given.key !== null && open.keys === null) {
       await this.#once(`read the keys of the topic ${topic}`, async () => {
         open.keys = (await TopicKeys.open(this.#deps, topic, open.limits.isCompacted)) ?? "unchecked";
       });
     }
-    const record = placed(open, given) ?? (await (open.keys as TopicKeys).check(given));
+    const record = placed(open, needsKey || given) ?? (await (open.keys as TopicKeys).check(given));
     const bytes = this.#batchBytes(record);
     this.#checkAge(open, record);
     if (bytes <= open.limits.bytesMax) return record;
@@ -152,11 +163,26 @@ export class OutputTopics {
     return pending;
   }
 
-  async #open(topic: string): Promise<void> {
+  async #create(topic: string, isTable: boolean): Promise<void> {
+    const { task, admin, warn } = this.#deps;
+    const creation = task.settings.creationOf(topic);
+    try {
+      const configs = isTable ? await compactedConfigs(admin, topic, creation) : null;
+      if (configs !== null) return await createTopic(admin, topic, { ...creation, configs });
+    } catch (error) {
+      if (isTransient(error)) throw error;
+      // A cluster with tiered storage or a policy may refuse compaction.
+      await createTopic(admin, topic, creation);
+      return warn(`could not create ${topic} as a compacted topic: ${fullMessage(error)}`);
+    }
+    await createTopic(admin, topic, creation);
+  }
+
+  async #open(topic: string, isTable?: () => boolean): Promise<void> {
     const { task, admin } = this.#deps;
     const { settings, onTopic } = task;
     if (!(await topicExists(admin, topic))) {
-      if (settings.policy.createsTopics) await createTopic(admin, topic, settings.creationOf(topic));
+      if (settings.policy.createsTopics) await this.#create(topic, isTable?.() ?? false);
       else throw retriable("it does not exist, and the worker has topic.creation.enable=false");
     }
     const limits = await this.#readLimits(topic).catch((error: unknown) => {
@@ -178,6 +204,7 @@ export class OutputTopics {
       bytesMax: Number(setting("max.message.bytes") ?? Infinity),
       ageMaxMs: expires && retentionMs >= 0 ? retentionMs : Infinity,
       isCompacted: policy.includes("compact"),
+      hasLag: policy.includes("compact") && Number(setting("min.compaction.lag.ms")) > 0,
     };
   }
 }

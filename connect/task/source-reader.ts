@@ -24,6 +24,7 @@ import { copyOffset } from "./source-offsets.ts";
 import type { SourceWriter } from "./source-writers.ts";
 import { StageError } from "./stage-error.ts";
 import type { Stalls } from "./stalls.ts";
+import { endsWithTombstone } from "./table-topics.ts";
 import { countCall } from "./task-metrics.ts";
 import type { TopicDeps } from "./topic-keys.ts";
 import { writtenTopics } from "./written-topics.ts";
@@ -70,6 +71,7 @@ export class SourceReader {
   readonly #refusals = new WeakMap<object, { topic: string; untilMs: number; error: ConfigError }>();
   #listener: ((offset: SourceOffset) => unknown) | null = null;
   #onRefused: ((record: SourceRecord, reason: string) => boolean) | null = null;
+  #deletesOf: ((record: SourceRecord, topic: string) => readonly SourceRecord[]) | undefined;
   #running: Promise<void> = Promise.resolve();
   #offset: SourceOffset | null;
   #records: ConvertedRecord[] = [];
@@ -204,6 +206,9 @@ export class SourceReader {
       onRefused: (listener) => {
         this.#onRefused = listener;
       },
+      onNewTopic: (deletesOf) => {
+        this.#deletesOf = deletesOf;
+      },
       written: writtenTopics(this.#deps, this.#path, () => this.#drain()),
       reject: (reason) => {
         const className = task.settings.type.name;
@@ -319,7 +324,10 @@ export class SourceReader {
     try {
       converted = await converting;
       if (converted !== null) {
-        converted = await stalls.during(`waiting for the topic ${converted.topic}`, topics.admit(converted));
+        const { topic } = converted;
+        const deletesOf = this.#deletesOf;
+        const isTable = deletesOf && (() => endsWithTombstone(this.#path, record, deletesOf(record, topic)));
+        converted = await stalls.during(`waiting for the topic ${topic}`, topics.admit(converted, isTable));
       }
     } catch (error) {
       const { fallback, offset } = record;

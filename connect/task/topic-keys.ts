@@ -21,6 +21,7 @@ import {
 } from "./key-forms.ts";
 import type { ConvertedRecord } from "./record-path.ts";
 import type { SchemaWaits } from "./schema-waits.ts";
+import { nullKey } from "./table-topics.ts";
 import type { TaskDeps } from "./task.ts";
 
 const sample = { partitions: 8, offsets: 20 };
@@ -75,7 +76,8 @@ export class TopicKeys {
           partitions: [partition],
           from,
         })) {
-          if (key !== null) last.unshift({ topic, key, value, headers });
+          if (key !== null && Buffer.compare(key, nullKey) !== 0)
+            last.unshift({ topic, key, value, headers });
         }
       }
     };

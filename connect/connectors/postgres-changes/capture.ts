@@ -1,7 +1,7 @@
 // Applies the configuration to the database's current tables. The snapshot, the stream and the
 // preview all get their table formats here.
 import { createHash, getHashes } from "node:crypto";
-import type { WrittenTopics } from "../../connector.ts";
+import type { SourceContext, WrittenTopics } from "../../connector.ts";
 import { type Flags, unstoredFlags } from "../../flags.ts";
 import {
   readDefinitions,
@@ -18,6 +18,7 @@ import {
 import { ChangeEvents, originAt } from "./change-events.ts";
 import type { ChangeOptions } from "./change-options.ts";
 import { ColumnRules, type Digests } from "./column-rules.ts";
+import { deletesOfRows } from "./copied-topics.ts";
 import { KnownTables } from "./known-tables.ts";
 import { readOwnership } from "./ownership.ts";
 import type { Ownership } from "./ownership-rules.ts";
@@ -99,8 +100,14 @@ export class Capture {
   }
 
   /** Throws ConfigError. */
-  static async open(session: Session, context: SessionContext): Promise<Capture> {
-    return new Capture(session, context, await readServer(session), await readOwnership(session, context));
+  static async open(
+    session: Session,
+    context: SessionContext & Pick<SourceContext, "onNewTopic">,
+  ): Promise<Capture> {
+    const server = await readServer(session);
+    const capture = new Capture(session, context, server, await readOwnership(session, context));
+    context.onNewTopic?.(deletesOfRows(capture));
+    return capture;
   }
 
   async survey(): Promise<Survey> {

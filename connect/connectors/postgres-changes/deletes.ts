@@ -7,7 +7,7 @@ import { backfillFlag, flagId } from "./table-flags.ts";
 import { type TableFormat, topicNameOf } from "./table-format.ts";
 import { fullName } from "./table-selection.ts";
 
-const lostKeys = "retention has removed its oldest records; a compacted topic would keep their keys";
+const lostKeys = "retention has removed the oldest records of its topic, which compaction would prevent";
 const unreadRows = "no snapshot has put its first rows into the topic";
 
 export class Deletes implements AsyncDisposable {
@@ -51,8 +51,9 @@ export class Deletes implements AsyncDisposable {
       id: flagId("undeleted-rows", name),
       problem:
         `Consumers may keep rows that ${name} no longer has. The connector cannot find them all, because ` +
-        `${reason}. Delete them downstream, or empty the copies and backfill the table. If all its ` +
-        "consumers apply truncate events, add it to accept.stale.rows.",
+        `${reason}. Delete them downstream. Or, once a copy has caught up, remove all the table's rows from ` +
+        `it and refill it with \`${flags.command("snapshot", name)}\`. Then dismiss this flag. If all its ` +
+        "consumers apply truncate events, add the table to accept.stale.rows.",
     });
     flags.clear(flagId("stale-rows", name));
   }
@@ -81,7 +82,8 @@ export class Deletes implements AsyncDisposable {
     known.note(name, { swept: this.#mark });
     if (hasUnreadRows) Deletes.flagUndeleted(this.#capture, name, unreadRows);
     else if (!this.#keys.isComplete) Deletes.flagUndeleted(this.#capture, name, lostKeys);
-    else flags.clear(`key-format:${this.#mark.topic}`);
+    // Compaction keeps the old bytes of a key that is still equal, as after a new schema id.
+    else if (this.hasFormerKeys || !this.#keys.isCompacted) flags.clear(`key-format:${this.#mark.topic}`);
     flags.clear(flagId("stale-rows", name));
   }
 

@@ -189,7 +189,10 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
   });
 
   it("says that it cannot find the rows that retention has removed", async () => {
-    await using shop = await capture({ "topic.creation.default.partitions": 1 });
+    await using shop = await capture({
+      "topic.creation.default.partitions": 1,
+      "topic.creation.default.cleanup.policy": "delete",
+    });
     await using admin = cluster.admin();
     await admin.deleteRecords([{ topic: shop.topic, partition: 0, before: 1 }]);
     await shop.sql(reload);
@@ -294,7 +297,8 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
   it("does not turn intervals into strings that a registry would refuse", async () => {
     await using shop = await capture({ "value.converter": avro });
     await shop.sql("ALTER TABLE t ADD term interval; INSERT INTO t VALUES (4, 1, '1 month')");
-    await shop.repair("rounded-intervals:public.t");
+    await expect.poll(() => worker.flags(shop.name)).toMatchObject([{ repair: "" }]);
+    await runRepair(worker, (await worker.flags(shop.name))[0]!.dismiss);
     await shop.sql("INSERT INTO t VALUES (5, 1, '1 day')");
     await expect.poll(shop.liveKeys).toHaveLength(5);
     await expect.poll(shop.flags).toEqual([]);

@@ -31,10 +31,6 @@ const isAfter = (one: readonly number[], other: readonly number[]): boolean =>
 export const startOf = (mark: Mark, last: Mark | undefined): readonly number[] =>
   last?.topic === mark.topic && !isAfter(last.offsets, mark.offsets) ? last.offsets : [];
 
-/** Whether retention has removed records from `start` on. Their keys cannot be found. */
-const hasLostKeys = (topic: WrittenTopic, start: readonly number[]): boolean =>
-  !topic.isOnlyCompacted && isAfter(topic.starts, start);
-
 /** The names, kinds and units of a key's columns. Widening a column changes none of them. */
 function formOf({ value, schema }: Data): string {
   const columns = schema?.fields?.map((field) => field.schema) ?? [schema];
@@ -57,6 +53,7 @@ export class StaleKeys {
   form: string | null = null;
   /** Set when the last page has been yielded. */
   isComplete = false;
+  isCompacted = false;
   /**
    * Yields the stale keys in pages, many of them empty. Emit each page before any other record of the table.
    */
@@ -91,7 +88,9 @@ export class StaleKeys {
       for await (const keys of written.keys(mark.topic, read, topic.ends)) this.#note(db, keys, false);
       read = topic.ends;
       const page = take.all().map(({ key }): StaleKey => deserialize(key as Uint8Array));
-      this.isComplete = page.length === 0 && !hasLostKeys(topic, start);
+      // Only retention moves a log's start, and a topic may have lost keys to it before it was compacted.
+      this.isComplete = page.length === 0 && !isAfter(topic.starts, start);
+      this.isCompacted = topic.isOnlyCompacted;
       if (page.length === 0) return;
       yield page;
     }
@@ -102,6 +101,8 @@ export class StaleKeys {
     const remove = db.prepare("DELETE FROM keys WHERE id = ?1 AND (?2 IS NULL OR part = ?2)");
     for (const key of keys) {
       const { data } = key;
+      // It stands for the missing key of a record in a compacted topic.
+      if (data.value === null) continue;
       if (!isBeforeMark && !key.isTombstone) this.form ??= formOf(data);
       // Equal keys can have different bytes, as when a registry gives their schema a new id.
       const id = jsonFormText(data.value, data.schema, "numbers");
