@@ -2,13 +2,16 @@
 //
 // They are no events, so they go only where they lead to a table, which applies them, or to a topic, whose
 // readers see the mark.
+import { topologyError } from "../errors.ts";
 import type { Operator } from "./operator.ts";
 
 /** True if the operator passes on each record at once, with its headers, and keeps nothing of it. */
 const passesOn = ({ kind, stores, table }: Operator): boolean =>
-  kind !== "process" && stores.every((store) => table !== null && store.kind !== "records");
+  kind !== "process" &&
+  kind !== "table" &&
+  stores.every((store) => table !== null && store.kind !== "records");
 
-/** Fills in `skipsRepeatsOf` of the operators, and `exportsRepeats` of the sources. */
+/** Fills in `skipsRepeatsOf` of the operators, and `exportsRepeats` of the sources. Throws StreamsError. */
 export function routeRepeatedRows(operators: readonly Operator[]): void {
   const followers = new Map<Operator, Operator[]>(operators.map((operator) => [operator, []]));
   /** The kinds of the operators that want the rows, from each operator on. */
@@ -22,16 +25,25 @@ export function routeRepeatedRows(operators: readonly Operator[]): void {
     ends.set(operator, new Set(kind === "table" || kind === "to" ? [kind] : later));
     for (const input of inputs) followers.get(input)!.push(operator);
   }
+  /** The operators that repeated rows leave, from sources with the option "keep" and from the others. */
+  const kept = new Set<Operator>();
   const reached = new Set<Operator>();
   for (const operator of operators) {
-    const { source, kind } = operator;
-    const isStream = source !== null && !source.isInternal && !source.isTable;
-    if (isStream ? source.repeatedRows === "keep" : !reached.has(operator) || kind === "table") continue;
+    const { source, label } = operator;
+    const next = followers.get(operator)!;
     const skipsAll = source?.repeatedRows === "skip";
-    if (isStream) source.exportsRepeats = !skipsAll && ends.get(operator)!.has("to");
-    for (const next of followers.get(operator)!) {
-      if (skipsAll || ends.get(next)!.size === 0) next.skipsRepeatsOf.add(operator);
-      else reached.add(next);
+    if (source !== null && !source.isInternal && !source.isTable) {
+      (source.repeatedRows === "keep" ? kept : reached).add(operator);
+      source.exportsRepeats = source.repeatedRows === undefined && ends.get(operator)!.has("to");
+    }
+    if (kept.has(operator)) for (const each of next.filter(passesOn)) kept.add(each);
+    for (const each of reached.has(operator) ? next : []) {
+      if (!skipsAll && ends.get(each)!.size > 0) {
+        if (passesOn(each)) reached.add(each);
+      } else if (kept.has(operator)) {
+        const text = `${label}: one of the merged streams has repeatedRows: "keep"`;
+        throw topologyError(`${text}; set that option on the others too, to "keep" or "skip"`);
+      } else each.skipsRepeatsOf.add(operator);
     }
   }
 }
