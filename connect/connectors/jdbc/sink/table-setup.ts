@@ -154,13 +154,15 @@ function missingTable(
   copy: readonly string[],
   flags: Flags,
 ): Error {
+  const [option, value] = copy[0]?.split("=") ?? [];
   const dots = name.schema === null ? "" : ` (the part before the last dot, ${name.schema}, is its schema)`;
   return new TableProblem(
     "missing-table",
     `the table ${tableText(name)} does not exist or is not visible to this user${dots}; ` +
       "create it, set auto.create=true, or change table.name.format" +
       (copy.length === 0 ? "" : `. For a copy of the captured table, first set ${copy.join(", ")}`),
-    { repair: copy.length === 0 ? sql : flags.command("set", ...copy) },
+    // The changed option clears the flag, so that the next one has the statement.
+    copy.length === 0 ? { repair: sql } : { repair: flags.command("set", ...copy), set: [option!, value!] },
   );
 }
 
