@@ -17,6 +17,8 @@ const settings = {
   extra_float_digits: "3",
   // A query that a policy would filter fails instead.
   row_security: "off",
+  // With thousands of tables, compiling a catalog query takes longer than running it.
+  jit: "off",
   statement_timeout: "0",
   lock_timeout: "0",
   transaction_timeout: "0",
