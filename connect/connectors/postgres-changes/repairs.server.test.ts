@@ -337,7 +337,7 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     });
     await shop.sql("CREATE TABLE scratch AS TABLE t; GRANT SELECT ON scratch TO reader");
     await expect.poll(() => worker.flags(name)).toHaveLength(1);
-    await runRepair(worker, (await worker.flags(name))[0]!.repair);
+    await runRepair(worker, (await worker.flags(name))[0]!.dismiss);
     await shop.sql("INSERT INTO t VALUES (4)");
     await expect.poll(() => copy.sql("TABLE t")).toHaveLength(4);
     await shop.sql("INSERT INTO scratch VALUES (5); ALTER TABLE scratch ADD PRIMARY KEY (id)");
