@@ -117,15 +117,19 @@ export async function readPublication(
     [name, insertsPublication],
   );
   const listed = new Map(rows.map((row) => [row.oid, row.name]));
-  const tables = await session.query<Published & { oid: number }>(
+  const tables = await session.query<Omit<Published, "isListed"> & { oid: number; lineage: number[] }>(
     `SELECT c.oid, to_jsonb(p) -> 'attnames' AS columns, to_jsonb(p) ->> 'rowfilter' AS "rowFilter",
-       ${lineage("c.oid")} && $3::oid[] AS "isListed", pubname <> $1 AS "isInsertOnly"
+       to_json(${lineage("c.oid")}::int8[]) AS lineage, pubname <> $1 AS "isInsertOnly"
      FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname
        JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename
      WHERE pubname IN ($1, $2) ORDER BY pubname = $1`,
-    [name, main.inserts === "readable" ? insertsPublication : null, [...listed.keys()]],
+    [name, main.inserts === "readable" ? insertsPublication : null],
   );
-  return { ...main, tables: byOid(tables), listed };
+  const all = tables.map(({ lineage, ...it }) => ({
+    ...it,
+    isListed: lineage.some((oid) => listed.has(oid)),
+  }));
+  return { ...main, tables: byOid(all), listed };
 }
 
 export const walEnd =

@@ -1,7 +1,7 @@
 // Notices the changes to a table's columns that alter its rows without an event: a new column with a default,
 // a rename, a conversion, and a renamed enum label. The offset has each column's fingerprint, so those are
 // short.
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { ColumnVersion } from "./table-selection.ts";
 
 /**
@@ -10,16 +10,28 @@ import type { ColumnVersion } from "./table-selection.ts";
  */
 export type Fingerprints = Readonly<Record<number, string>>;
 
-const short = (value: unknown): string =>
-  createHash("sha256").update(JSON.stringify(value)).digest("base64url").slice(0, 4);
+const digestOf = (value: unknown): string => hash("sha256", JSON.stringify(value), "base64url");
+const short = (value: unknown): string => digestOf(value).slice(0, 4);
 
 function fingerprint({ name, type, version, labels }: ColumnVersion): string {
   const parts = [name, type, version].map(short);
   return [...parts, ...(labels === null ? [] : [labels.length, short(labels)])].join(" ");
 }
 
-export const fingerprintsOf = (columns: readonly ColumnVersion[]): Fingerprints =>
-  Object.fromEntries(columns.map((column) => [column.number, fingerprint(column)]));
+/** The digest of the columns that they were made from, which spares three hashes per column and heartbeat. */
+const origins = new WeakMap<Fingerprints, string>();
+
+/**
+ * Returns `before` itself if it was made from the same columns. A dropped column stays, because consumers
+ * keep its values under its name.
+ */
+export function fingerprintsOf(columns: readonly ColumnVersion[], before: Fingerprints = {}): Fingerprints {
+  const origin = digestOf(columns);
+  if (origins.get(before) === origin) return before;
+  const all = { ...before, ...Object.fromEntries(columns.map((it) => [it.number, fingerprint(it)])) };
+  origins.set(all, origin);
+  return all;
+}
 
 /** For a new table whose changes arrive before the catalog has been read. */
 export const fingerprintsOfNames = (names: readonly string[]): Fingerprints =>

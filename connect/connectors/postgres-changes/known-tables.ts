@@ -253,9 +253,9 @@ export class KnownTables {
   /** Call it when a snapshot of all tables begins, with an LSN, and when any snapshot ends. */
   noteSnapshot(lsn: bigint | null): void {
     const { tables, pending } = this.#state;
-    for (const entry of lsn === null ? Object.values(tables) : []) {
-      if (pending.length === 0 || entry.members.some((oid) => pending.includes(oid)))
-        entry.repeats = undefined;
+    for (const [name, { repeats, members }] of lsn === null ? Object.entries(tables) : []) {
+      if (repeats && (pending.length === 0 || members.some((oid) => pending.includes(oid))))
+        this.note(name, { repeats: undefined });
     }
     this.#set({ pending: [], ...(lsn === null ? {} : { snapshotLsn: String(lsn) }) });
   }
@@ -403,8 +403,7 @@ export class KnownTables {
       // A key's index can be missing for a while.
       keyColumns: { ...before?.keyColumns, ...target.keyColumns },
       unsent: Object.fromEntries(unsent),
-      // A dropped column stays, because consumers keep its values under its name.
-      columns: { ...before?.columns, ...fingerprintsOf(versions.get(target.oid)?.columns ?? []) },
+      columns: fingerprintsOf(versions.get(target.oid)?.columns ?? [], before?.columns),
       files: files.length > 0 ? Object.fromEntries(files) : undefined,
       attached: Object.fromEntries(
         attached.map(({ table }) => [table.oid, versions.get(table.oid)?.attachment]),
@@ -441,7 +440,9 @@ export class KnownTables {
         (entry.members.length === 0 || entry.members.includes(oid)) &&
         (entry.files?.[oid] ?? oid) !== (versions.get(oid)?.file ?? oid),
     );
-    const changes = (versions.get(target.oid)?.columns ?? []).flatMap((column) => {
+    const columns = versions.get(target.oid)?.columns ?? [];
+    if (rewritten.length === 0 && fingerprintsOf(columns, entry.columns) === entry.columns) return;
+    const changes = columns.flatMap((column) => {
       const change = changeOf(column, entry.columns!, rewritten.length > 0);
       return change === null ? [] : `The column ${column.name} of ${name} ${change}`;
     });

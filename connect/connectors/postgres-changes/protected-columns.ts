@@ -57,15 +57,29 @@ function numberOf({ columns }: KnownTable, column: string): number | undefined {
 
 export class ProtectedColumns {
   readonly #lists: readonly NameList[];
-  readonly #entries: Entry[];
+  readonly #entries: Entry[] = [];
+  /** The entries by `matched`, and by the OIDs in their `numbers`. */
+  readonly #index = new Map<string | number, Entry[]>();
   #lastOid: number | null;
   #text: string | null = null;
 
   constructor(lists: readonly NameList[], offset: SourceOffset) {
     const stored = storedIn(offset);
     this.#lists = lists;
-    this.#entries = (stored?.entries ?? []).filter(({ matched }) => this.#protects(matched));
+    for (const entry of stored?.entries ?? []) if (this.#protects(entry.matched)) this.#add(entry);
     this.#lastOid = stored?.lastOid ?? null;
+  }
+
+  #entriesOf(key: string | number): Entry[] {
+    return this.#index.get(key) ?? this.#index.set(key, []).get(key)!;
+  }
+
+  #add(entry: Entry): Entry {
+    this.#entries.push(entry);
+    for (const key of [entry.matched, ...Object.keys(entry.numbers).map(Number)])
+      this.#entriesOf(key).push(entry);
+    this.#text = null;
+    return entry;
   }
 
   #protects(name: string): boolean {
@@ -146,30 +160,29 @@ export class ProtectedColumns {
   #namesIn(table: KnownTable, column: string): string[] {
     const current = `${fullName(table)}.${column}`;
     const number = numberOf(table, column);
-    const remembered = this.#entries.filter(
-      (entry) =>
-        table.oid in entry.numbers && (entry.column === column || entry.numbers[table.oid] === number),
+    const remembered = this.#entriesOf(table.oid).filter(
+      (entry) => entry.column === column || entry.numbers[table.oid] === number,
     );
     return [...(this.#protects(current) ? [current] : []), ...remembered.map(({ matched }) => matched)];
   }
 
   #remember(matched: string, column: string, tables: readonly KnownTable[]): void {
-    const entries = this.#entries.filter((each) => each.matched === matched && each.column === column);
+    const entries = this.#entriesOf(matched).filter((each) => each.column === column);
     for (const table of tables) {
       const number = numberOf(table, column);
       if (number === undefined || entries.some(({ numbers }) => numbers[table.oid] === number)) continue;
       // A column that had this name before keeps its entry, because the stream may still have its values.
       let entry = entries.find(({ numbers }) => !(table.oid in numbers));
       if (entry === undefined) {
-        entry = { matched, column, numbers: {} };
+        entry = this.#add({ matched, column, numbers: {} });
         entries.push(entry);
-        this.#entries.push(entry);
       }
       entry.numbers[table.oid] = number;
+      this.#entriesOf(table.oid).push(entry);
+      this.#text = null;
     }
     // A pattern still counts as matched if its column has since been dropped.
-    if (entries.length === 0) this.#entries.push({ matched, column, numbers: {} });
-    this.#text = null;
+    if (entries.length === 0) this.#add({ matched, column, numbers: {} });
   }
 
   /**
@@ -177,9 +190,8 @@ export class ProtectedColumns {
    * Adds such a column to `found` if it can be excluded without losing another, and throws otherwise.
    */
   #checkUnknownNames({ columns }: Columns, table: KnownTable, found: Map<string, string[]>): void {
-    for (const { matched, numbers } of this.#entries) {
-      const number = numbers[table.oid];
-      if (number === undefined) continue;
+    for (const { matched, numbers } of this.#entriesOf(table.oid)) {
+      const number = numbers[table.oid]!;
       const first = table.columns?.filter((column) => column.number < number).length ?? number - 1;
       const candidates = columns.slice(first, number).map(({ name }) => name);
       const isIt = (name: string): boolean =>
