@@ -290,6 +290,7 @@ describe("change events", { ...skipWhen(missingPostgres), timeout: 60_000 }, () 
 
     it("become placeholders of the column's type, but stay whole in keys", async () => {
       const options = {
+        "unavailable.value.handling.mode": "placeholder",
         "unavailable.value.placeholder": "??",
         "column.truncate.to.1.chars": "public.t.note",
       };

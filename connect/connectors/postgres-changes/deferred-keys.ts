@@ -31,11 +31,13 @@ export class DeferredKeys {
 
   /** Returns the row that still has the key which this change gives up, if there is one. */
   change({ before, after }: RowMessage): Tuple | null {
-    const row = after?.map((text, index) => (text === undefined ? before?.[index] : text));
+    const row = after?.map((text, index) => (text === undefined ? (before?.[index] ?? text) : text));
     const oldKey = before && this.#keyOf(before);
     const key = row && this.#keyOf(row);
     const holders = this.#holders.get(oldKey ?? "") ?? [];
-    const at = holders.findIndex((holder) => holder.row.every((text, index) => text === before![index]));
+    const at = holders.findIndex((holder) =>
+      holder.row.every((text, index) => (text ?? null) === before![index]),
+    );
     const wasNew = at >= 0 && holders.splice(at, 1)[0]!.isNew;
     const keepsKey = oldKey === key;
     // It is either the row that has just taken the key, or an older one that equals it in every column.

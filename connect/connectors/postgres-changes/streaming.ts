@@ -7,6 +7,7 @@ import type { Origin } from "./change-events.ts";
 import { type ChangeOptions, heartbeatMs } from "./change-options.ts";
 import { DeferredKeys } from "./deferred-keys.ts";
 import { Deletes } from "./deletes.ts";
+import { LargeValues } from "./large-values.ts";
 import { readPending } from "./late-snapshot.ts";
 import { type Position, readOffset, StreamProgress } from "./offsets.ts";
 import type { Message, Relation, RowMessage } from "./pgoutput.ts";
@@ -28,6 +29,7 @@ class ChangeReader {
   readonly #progress: StreamProgress;
   readonly #backfill: Backfill;
   readonly #repairs: Repairs;
+  readonly #largeValues: LargeValues;
   /** The tables of a truncate whose events are yet to be emitted. */
   #truncated: { readonly formats: readonly TableFormat[]; readonly origin: Origin } | null = null;
   /** Where the last chunk ends in the records: 0 once it has been yielded, and null once it is written. */
@@ -43,6 +45,7 @@ class ChangeReader {
     this.#capture = capture;
     this.#progress = progress;
     this.#backfill = backfill;
+    this.#largeValues = new LargeValues(capture);
   }
 
   get formats(): ReadonlyMap<number, TableFormat | null> {
@@ -75,8 +78,8 @@ class ChangeReader {
 
   /**
    * Appends to `records`, so that the caller keeps those before a failure. Stops between two transactions
-   * once everything before `untilLsn` has been read, or at a truncate for `finishTruncate`. Returns the
-   * messages that are left.
+   * once everything before `untilLsn` has been read, at a truncate for `finishTruncate`, or when the records
+   * have many large values. Returns the messages that are left.
    */
   async read(
     messages: readonly Message[],
@@ -84,6 +87,7 @@ class ChangeReader {
     untilLsn: bigint | null,
   ): Promise<readonly Message[]> {
     const progress = this.#progress;
+    await this.#largeValues.nextBatch();
     for (const [at, message] of messages.entries()) {
       if (untilLsn !== null && progress.hasPassed(untilLsn, message)) return messages.slice(at);
       if (message.tag === "begin") {
@@ -104,10 +108,12 @@ class ChangeReader {
         if (progress.change(message.lsn, true)) await this.#truncate(message.oids, message.lsn);
         if (this.#truncated !== null) return messages.slice(at + 1);
       } else {
+        if (this.#largeValues.isFull) return messages.slice(at);
         const isNew = progress.change(message.lsn, false);
         const known = this.#formats.get(message.oid);
         const format = known === undefined ? await this.#formatOf(message.oid) : known;
         const events = format === null ? [] : this.#change(format, message, isNew);
+        if (this.#largeValues.isWaiting) await this.#largeValues.fill(events, messages, at + 1);
         const last = events.pop();
         if (last !== undefined) records.push(...events, { ...last, offset: this.offset });
       }
@@ -128,8 +134,8 @@ class ChangeReader {
   }
 
   #change(given: TableFormat, message: RowMessage, isNew: boolean): SourceRecord[] {
-    const { events, known } = this.#capture;
-    const { oid, lsn } = message;
+    const { known } = this.#capture;
+    const { oid } = message;
     if (known.hasRead(oid, this.#progress.transaction.xid)) return [];
     const format = given.fitting(message.before, message.after);
     if (format !== given) this.#formats.set(oid, format);
@@ -138,7 +144,7 @@ class ChangeReader {
     }
     const holder = this.#deferred.get(oid)?.change(message);
     if (!isNew || !known.admit(format, this.#progress.transaction.commitLsn)) return [];
-    const records = events.change(format, message, this.#origin(lsn));
+    const records = this.#events(format, message);
     if (message.operation === "d" && format.keySchema !== null && records[0]?.key === null) {
       const name = fullName(format.target);
       const problem = `A delete from ${name} had no key, because the replica identity does not cover it`;
@@ -146,7 +152,13 @@ class ChangeReader {
     }
     if (!holder) return records;
     const again: RowMessage = { ...message, operation: "c", before: null, after: holder };
-    return [...records, ...events.change(format, again, this.#origin(lsn))];
+    return [...records, ...this.#events(format, again)];
+  }
+
+  #events(format: TableFormat, message: RowMessage): SourceRecord[] {
+    const events = this.#capture.events.change(format, message, this.#origin(message.lsn));
+    this.#largeValues.note(format, message, this.#progress.transaction.xid, events.at(-1));
+    return events;
   }
 
   async #formatOf(oid: number): Promise<TableFormat | null> {

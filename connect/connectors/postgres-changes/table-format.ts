@@ -57,6 +57,7 @@ interface Column {
   /** The position in a tuple. */
   readonly index: number;
   readonly schema: Schema;
+  readonly isConstant: boolean;
   readonly read: (text: string | null | undefined) => unknown;
 }
 
@@ -98,6 +99,8 @@ export class TableFormat {
   readonly hasOldKeys: boolean;
   /** Whether two rows can share a key until their transaction commits. */
   readonly isDeferrable: boolean;
+  /** The positions of the columns that find a row in the table. Unlike a custom key, they are unique. */
+  readonly identity: readonly number[];
   readonly topic: string;
   readonly keySchema: Schema | null;
   readonly rowSchema: Schema;
@@ -127,6 +130,8 @@ export class TableFormat {
     );
     this.#key = key.map((column) => this.#column(column, true));
     this.#values = captured.map((column) => this.#column(column, false));
+    const identity = relation.columns.filter(({ isIdentity }) => isIdentity && relation.identity !== "f");
+    this.identity = (identity.length > 0 ? identity : natural).map((it) => relation.columns.indexOf(it));
     this.hasOldKeys = key.every(({ isIdentity }) => isIdentity);
     this.isDeferrable = key.length > 0 && key.every(({ name }) => details?.deferrableKey.includes(name));
     const required = key.filter((column) => shape?.key[column.name] ?? natural.includes(column));
@@ -215,7 +220,8 @@ export class TableFormat {
         throw new DataError(`cannot convert a value of ${place}: ${error.message}${alternative}`);
       }
     };
-    return { name: column.name, index: relation.columns.indexOf(column), schema, read };
+    const index = relation.columns.indexOf(column);
+    return { name: column.name, index, schema, isConstant: constant !== undefined, read };
   }
 
   #flagLoss(column: string, loss: Loss): void {
@@ -239,6 +245,15 @@ export class TableFormat {
       const set = ["accept.lossy.values", "true"] as const;
       flags.raise({ id: flagId("lossy-values", name), problem, set, accepts: true });
     }
+  }
+
+  get relation(): Relation {
+    return this.#source.relation;
+  }
+
+  /** The positions at which `row` would have a placeholder. */
+  unsent(tuple: Tuple): number[] {
+    return this.#values.filter((it) => tuple[it.index] === undefined && !it.isConstant).map((it) => it.index);
   }
 
   /** The names of the relation's columns. */

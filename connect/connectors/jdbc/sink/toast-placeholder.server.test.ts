@@ -93,7 +93,8 @@ describe("unchanged TOAST values", { ...skipWhen(missingPostgres), timeout: 60_0
     await using shop = await ChangeFixture.create(server, setup);
     const { records, offset } = await shop.run(options);
     await shop.db.sql("UPDATE t SET n = 1");
-    records.push(...(await shop.run(options, offset)).records);
+    const unread = { ...options, "unavailable.value.handling.mode": "placeholder" };
+    records.push(...(await shop.run(unread, offset)).records);
     const [whole, partial] = records.map((record) => envelopeOf(record).after!);
     for (const [type] of columns) expect(partial![type!], type).not.toEqual(whole![type!]);
     return records;
