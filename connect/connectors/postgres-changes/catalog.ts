@@ -204,7 +204,8 @@ export function readColumnOrders(session: Session, oid: number): Promise<ColumnO
        COALESCE((SELECT oprnamespace::regnamespace || '.' FROM pg_operator o JOIN pg_amop ON amopopr = o.oid
          WHERE oprname = '>' AND oprleft = t.oid AND oprright = t.oid AND NOT pg_operator_is_visible(o.oid)
          LIMIT 1), '') AS prefix
-     FROM typed JOIN pg_attribute USING (attrelid, attnum) JOIN pg_type t USING (oid) WHERE typbasetype = 0`,
+     FROM typed JOIN pg_attribute USING (attrelid, attnum) JOIN pg_type t USING (oid)
+     WHERE typbasetype = 0 AND attrelid = $1::oid`,
     [oid],
   );
 }
