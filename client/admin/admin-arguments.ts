@@ -189,6 +189,7 @@ export const adminArguments: MethodShapes = {
   createPartitions: [growth, validateOnly],
   deleteRecords: [null],
   listOffsets: [offsetQuery],
+  listEnds: [null],
   describeConfigs: [subject, option("documentation", "includeDocumentation")],
   listConfigResources: [null],
   alterConfigs: [configChange, validateOnly],

@@ -53,7 +53,7 @@ import {
   listGroupOffsets,
   type NewGroupOffset,
 } from "./group-offsets.ts";
-import { type LogOffsetQuery, listLogOffsets, type OffsetListing } from "./log-offsets.ts";
+import { type LogOffsetQuery, listLogEnds, listLogOffsets, type OffsetListing } from "./log-offsets.ts";
 import {
   abortTransaction,
   describeProducers,
@@ -210,6 +210,11 @@ export class AdminClient implements AsyncDisposable {
    */
   listOffsets(query: LogOffsetQuery): Promise<OffsetListing[]> {
     return listLogOffsets(this.#calls, query);
+  }
+
+  /** @internal See `listLogEnds`. */
+  listEnds(topics: readonly string[]): ReturnType<typeof listLogEnds> {
+    return listLogEnds(this.#calls, topics);
   }
 
   /**

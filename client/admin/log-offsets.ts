@@ -1,5 +1,5 @@
 // shell: the admin call that looks up the offsets of a topic by position or time.
-import { listOffsetsAt } from "../cluster/list-offsets.ts";
+import { listOffsetsAt, type OffsetResult } from "../cluster/list-offsets.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
 import type { AdminCalls } from "./admin-calls.ts";
@@ -54,6 +54,16 @@ export async function listLogOffsets(calls: AdminCalls, query: LogOffsetQuery): 
     timestamp: result.foundTimestamp,
     leaderEpoch: result.leaderEpoch,
   }));
+}
+
+/** The high watermarks of all partitions of the topics, with one request to each leader. */
+export async function listLogEnds(calls: AdminCalls, topics: readonly string[]): Promise<OffsetResult[]> {
+  const options = { timeoutMs: calls.settings.apiTimeoutMs, unknownTopicMs: 0 };
+  const queries = topics.map(async (topic) => {
+    const { partitions } = await calls.cluster.topic(topic, options);
+    return partitions.map(({ partition }) => ({ topic, partition, timestamp: listOffsetsAt.latest }));
+  });
+  return await calls.listOffsets((await Promise.all(queries)).flat());
 }
 
 function timestampOf(at: OffsetPlace): number {

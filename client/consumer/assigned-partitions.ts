@@ -43,6 +43,8 @@ export class AssignedPartitions {
   isOfGroup = false;
   /** Called when the application asks for records and has to wait. */
   onWait: (() => void) | null = null;
+  /** Called when a position has passed only transaction markers or aborted records. */
+  onSkipped: ((partition: TopicPartition) => void) | undefined;
   /** The partition of the record that a loop is processing, if it has been taken away since. */
   lostInLoop: TopicPartition | null = null;
   readonly #env: AssignedPartitionsEnv;
@@ -278,9 +280,11 @@ export class AssignedPartitions {
       if (reader.state === "held" || ends?.of(reader) === null) continue;
       if (reader.failure !== null) throw reader.failure;
       if (reader.isPaused || reader.isFull || reader.isAtEnd || ends?.isRead(reader)) continue;
+      const { position } = reader;
       const hadBytes = reader.bufferedBytes > 0;
       const batch = this.#takeFrom(item, ends?.of(reader) ?? null);
       if (hadBytes) this.#env.wakeFetcher();
+      if (batch === null && reader.position > position) this.onSkipped?.(reader);
       if (batch === null) continue;
       this.#nextIndex = (index + 1) % count;
       return batch;

@@ -464,7 +464,11 @@ export class ConsumerClient<T extends AnyTopic = RawTopic>
    * @internal Like `batches`, for a caller that queues the records and decodes them itself. `receive` gets
    * each batch in the step that moves the position, so that no record is ever between the two.
    */
-  undecodedBatches(receive: (batch: UndecodedBatch) => void): AsyncIterableIterator<UndecodedBatch> {
+  undecodedBatches(
+    receive: (batch: UndecodedBatch) => void,
+    onSkipped?: (partition: TopicPartition) => void,
+  ): AsyncIterableIterator<UndecodedBatch> {
+    this.#assigned.onSkipped = onSkipped;
     return new UndecodedIteration(this.#assigned.source({ signal: undefined, findEnds: null }), receive);
   }
 

@@ -47,16 +47,22 @@ export class RecordIntake {
     this.#queues.delete(key);
   }
 
-  /** Resolves when the consumer is closed. Calls `onRecords` whenever a queue has received some. */
+  /** Resolves when the consumer is closed. Calls `onRecords` whenever a partition has advanced. */
   async read(onRecords: () => void): Promise<void> {
     const clock = this.#clock;
     let yieldedAtMs = clock.monotonicMs();
     let count = 0;
-    const batches = this.#consumer.undecodedBatches((batch) =>
-      this.#queues.get(topicPartitionKey(batch))?.add(batch.records, batch.nextOffset, clock.monotonicMs()),
+    const queueOf = (partition: TopicPartition) => this.#queues.get(topicPartitionKey(partition));
+    const batches = this.#consumer.undecodedBatches(
+      (batch) => queueOf(batch)?.add(batch.records, batch.nextOffset, clock.monotonicMs()),
+      (partition) => {
+        const queue = queueOf(partition);
+        if (queue !== undefined) queue.hasSkipped = true;
+        onRecords();
+      },
     );
     for await (const { topic, partition, records } of batches) {
-      const queue = this.#queues.get(topicPartitionKey({ topic, partition }));
+      const queue = queueOf({ topic, partition });
       if (queue === undefined) continue;
       this.#keys?.sample(topic, partition, records);
       onRecords();

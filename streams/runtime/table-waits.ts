@@ -7,8 +7,11 @@ import type { Task } from "../task/task.ts";
 import type { Flow } from "../topology/flow.ts";
 import { Watermarks } from "./watermarks.ts";
 
-/** With this many waits, a queue's further records begin theirs when the first has ended. */
-const waitsMax = 8;
+/**
+ * A queue's waits begin at least this share of its oldest one's age apart. So a record loses little time
+ * before its own begins, and a stall of an hour adds fewer than 100.
+ */
+const spacing = 1 / 8;
 
 /**
  * Idle sources of a table count as finished, but only for the records that had arrived before they were found
@@ -58,28 +61,40 @@ export class TableWaits {
     return waits;
   }
 
-  /** Returns the waits of the queues that wait for upstream tasks, after beginning one for new records. */
-  begin(tasks: readonly Task[], nowMs: number): TableWait[] {
+  /**
+   * The queues whose first record waits for a link. It may only have to be read, but the records behind it
+   * still depend on upstream tasks.
+   */
+  waitingIn(tasks: readonly Task[]): InputQueue[] {
     const flow = this.#flow;
-    const fresh = new Map<unknown, Watermarks>();
     return tasks.flatMap(({ queues }) =>
-      queues.flatMap((queue) => {
+      queues.filter((queue) => {
         const sources = flow.awaited.get(queue.source);
-        if (sources === undefined || queue.head === null) return [];
-        const isPending = (link: InputQueue): boolean =>
+        if (sources === undefined || queue.head === null) return false;
+        const isAwaited = (link: InputQueue): boolean =>
           sources.includes(link.source) &&
           flow.sinksOf(link.source).length > 0 &&
-          (this.progressOfLink(queue, link) ?? "pending") === "pending";
-        if (!queues.some(isPending)) return [];
-        const waits = this.#waitsOf(queue);
-        const { addedCount } = queue;
-        if (waits.length >= waitsMax || waits.at(-1)?.addedCount === addedCount) return waits;
-        const watermarks = fresh.get(sources) ?? new Watermarks(this.#plan, flow, sources, "lookup");
-        fresh.set(sources, watermarks);
-        waits.push({ queue, watermarks, sinceMs: nowMs, addedCount, received: new Map() });
-        this.#waits.set(queue, waits);
-        return waits;
+          this.progressOfLink(queue, link) !== "received";
+        return queues.some(isAwaited);
       }),
     );
+  }
+
+  /** Returns the waits of the queues, after beginning one for new records. Read the topics' ends next. */
+  begin(queues: readonly InputQueue[], nowMs: number): TableWait[] {
+    const fresh = new Map<unknown, Watermarks>();
+    return queues.flatMap((queue) => {
+      const waits = this.#waitsOf(queue);
+      const last = waits.at(-1);
+      const { addedCount } = queue;
+      const isEarly = last !== undefined && nowMs - last.sinceMs < (nowMs - waits[0]!.sinceMs) * spacing;
+      if (isEarly || last?.addedCount === addedCount) return waits;
+      const sources = this.#flow.awaited.get(queue.source)!;
+      const watermarks = fresh.get(sources) ?? new Watermarks(this.#plan, this.#flow, sources, "lookup");
+      fresh.set(sources, watermarks);
+      waits.push({ queue, watermarks, sinceMs: nowMs, addedCount, received: new Map() });
+      this.#waits.set(queue, waits);
+      return waits;
+    });
   }
 }

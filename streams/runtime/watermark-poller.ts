@@ -1,6 +1,7 @@
 // shell: polls the cluster for the progress of other tasks, while a task of this instance waits for them or
 // may be keeping them waiting. See watermarks.ts.
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import { asError, topicPartitionKey } from "../../client/core.ts";
 import { type AdminClient, WakeSignal } from "../../client/shells.ts";
 import type { Plan, PlannedSubTopology } from "../plan/plan.ts";
@@ -18,6 +19,8 @@ const pollIntervalMs = 250;
 const tablePollMs = 20;
 /** If nothing waits here, polls only find out whether other tasks wait for pending results. */
 const holdingPollMs = 1_000;
+/** If the ends of all topics cannot be listed within this time, each topic is tried alone. */
+const listTogetherMs = 1_000;
 const warningIntervalMs = 30_000;
 /**
  * Producers' clocks differ, so a table's later timestamp does not prove that its earlier updates have passed.
@@ -59,6 +62,8 @@ export class WatermarkPoller {
   readonly #ends = new Map<string, { readonly offset: number; readonly sinceMs: number }>();
   readonly #wanted = new WakeSignal();
   readonly #stopped = new WakeSignal();
+  /** The queues whose waits the last poll has advanced. Any other that waits needs a poll now. */
+  #polled: readonly InputQueue[] = [];
   #isStopped = false;
   #holdingPollAtMs = 0;
   /** When the ends were last requested. The response may be handled much later, after a pause. */
@@ -93,7 +98,7 @@ export class WatermarkPoller {
   /** See `InputDeps.progressOfLink`. */
   progressOfLink(stream: InputQueue, link: InputQueue): LinkProgress {
     const progress = this.#tableWaits.progressOfLink(stream, link);
-    if (progress === null) this.#wanted.wake();
+    if (progress === null || (progress === "pending" && !this.#polled.includes(stream))) this.#wanted.wake();
     return progress ?? "pending";
   }
 
@@ -134,18 +139,22 @@ export class WatermarkPoller {
       const highest = Math.max(...tasksOf(capped.number).map(({ heldBackTime }) => heldBackTime));
       return highest < 0 ? [] : [{ ...capped, highest, arrived: this.#arrivedEarlier(capped, highest) }];
     });
-    const tasks = plan.subTopologies.flatMap(({ number }) => tasksOf(number));
-    const waiting = this.#tableWaits.begin(tasks, nowMs);
-    const goals = [
-      ...heldBack.map(({ watermarks, highest }) => ({ watermarks, time: highest })),
-      ...waiting.map(({ queue, watermarks }) => ({ watermarks, time: queue.head!.timestamp + 1 })),
-    ];
-    const isHolding = tasks.some(({ holds }) => holds.isHoldingOthers);
-    if (goals.length === 0 && !(isHolding && nowMs >= this.#holdingPollAtMs)) return pollIntervalMs;
+    const tasks = (): Task[] => plan.subTopologies.flatMap(({ number }) => tasksOf(number));
+    this.#polled = this.#tableWaits.waitingIn(tasks());
+    const isWaiting = heldBack.length > 0 || this.#polled.length > 0;
+    const isHolding = tasks().some(({ holds }) => holds.isHoldingOthers);
+    if (!isWaiting && !(isHolding && nowMs >= this.#holdingPollAtMs)) return pollIntervalMs;
     this.#holdingPollAtMs = nowMs + holdingPollMs;
     const positions = new Positions(await admin.listGroupOffsets(plan.applicationId));
     if (this.#isStopped) return 0;
     if (isHolding) this.#releaseResults(positions);
+    // Only the ends must be read after a record has arrived, so those that came meanwhile are included.
+    this.#polled = this.#tableWaits.waitingIn(tasks());
+    const waiting = this.#tableWaits.begin(this.#polled, nowMs);
+    const goals = [
+      ...heldBack.map(({ watermarks, highest }) => ({ watermarks, time: highest })),
+      ...waiting.map(({ queue, watermarks }) => ({ watermarks, time: queue.head!.timestamp + 1 })),
+    ];
     const topics = new Set(goals.flatMap(({ watermarks }) => watermarks.topics));
     const [{ ends, failure }, hasGrown] = await Promise.all([
       this.#listEnds(topics, positions),
@@ -199,7 +208,7 @@ export class WatermarkPoller {
       plan.subTopologies.find((each) => each.topics.has(topic))!;
     let failure: Error | null = null;
     this.#listedAtMs = env.clock.monotonicMs();
-    const listings = [...topics].map((topic) =>
+    const listAlone = (topic: string): Promise<PartitionEnd[]> =>
       unlessDeleted(env.clock, admin, topic, admin.listOffsets({ topic, at: "latest" })).then(
         (ends): PartitionEnd[] =>
           ends ??
@@ -212,9 +221,11 @@ export class WatermarkPoller {
           failure = asError(error);
           return [];
         },
-      ),
-    );
-    const ends = (await Promise.all(listings)).flat();
+      );
+    const together = admin.listEnds([...topics]).catch(() => undefined);
+    const ends =
+      (await withTimeout(env.clock, listTogetherMs, together)) ??
+      (await Promise.all([...topics].map(listAlone))).flat();
     const sinceMs = env.clock.monotonicMs();
     for (const end of ends) {
       const key = topicPartitionKey(end);

@@ -80,6 +80,8 @@ export class InputQueue {
   addedCount = 0;
   /** It is too full to receive more records. */
   isPaused = false;
+  /** Since the last commit, the consumer has passed transaction markers that came without records. */
+  hasSkipped = false;
   /** The offset of the first of the latest records that had no usable time; -1 if the last one had one. */
   timelessFrom = -1;
   readonly #oldest: OldestRecords | null;

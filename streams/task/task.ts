@@ -308,12 +308,14 @@ export class Task implements TaskContext {
     this.holds.publish(times, this.queues);
     for (const [topic, timeMs] of this.#inputs.heldBackMs) times.set(highestMark + nextName(topic), timeMs);
     this.#inputs.hasNews = false;
+    for (const queue of this.queues) queue.hasSkipped = false;
     return times;
   }
 
   /** True if other tasks may be waiting for its next commit, even if it has processed nothing. */
   get hasNews(): boolean {
-    return this.#inputs.hasNews;
+    const { overtaking } = this.#settings.flow;
+    return this.#inputs.hasNews || this.queues.some((each) => each.hasSkipped && overtaking.has(each.source));
   }
 
   get changedEntries(): number {

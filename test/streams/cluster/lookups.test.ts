@@ -125,3 +125,25 @@ it.each([true, false])("with waitsForTable: %s, while the table is stuck", async
   await fixture.until(() => found.length > 0);
   expect(found).toEqual([waitsForTable ? "Bergen" : "none"]);
 });
+
+it("does not wait a commit interval for the marker of a transaction on its table", async () => {
+  const fixture = await open();
+  const { env, bootstrap, world } = fixture.brokers;
+  const found: unknown[] = [];
+  const define: Define = (app) =>
+    app
+      .stream(input)
+      .leftJoin(app.stream(customers).repartition("moved").toTable("by-key"), (_order, customer) => customer)
+      .forEach((customer) => void found.push(customer));
+  await fixture.start("a", define, { commitIntervalMs: 30_000 });
+  const producer = new ProducerClient(env, { bootstrap, transactionalId: "upstream" });
+  await fixture.brokers.run(producer.initTransactions());
+  const transaction = producer.beginTransaction();
+  await fixture.brokers.run(transaction.send({ topic: customers, key: "k", value: "Ada" }));
+  await world.runFor(3_000);
+  await fixture.brokers.run(transaction.commit());
+  await world.runFor(10);
+  await fixture.send([{ key: "k" }]);
+  await world.runFor(200);
+  expect(found).toEqual(["Ada"]);
+});
