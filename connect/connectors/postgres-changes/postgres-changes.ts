@@ -3,6 +3,7 @@
 // A new connector creates a slot, reads the tables in the slot's own snapshot, and then streams from the
 // slot, so that every row appears exactly once in one or the other. Only stored offsets are confirmed to the
 // slot, which is checked against the stored offset at every start.
+import { pause } from "../../../base/real/pause.ts";
 import {
   type Problems,
   type Source,
@@ -26,6 +27,8 @@ import { setFlags } from "./table-flags.ts";
 
 type Context = SourceContext<ChangeOptions>;
 type Batches = AsyncGenerator<readonly SourceRecord[]>;
+
+const catalogCheckMs = 5_000;
 
 /** The signals of the tasks that have finished a snapshot, so that `always` survives a reconnect. */
 const snapshotTaken = new WeakSet<AbortSignal>();
@@ -140,6 +143,13 @@ async function* readWithSlot(context: Context, deps: StreamDeps, stored: StoredS
   yield* streamChanges(context, deps, position, current);
 }
 
+async function checkTables(capture: Capture): Promise<Problems> {
+  const survey = await capture.survey();
+  await capture.targets(survey);
+  if ([...survey.tables.values()].some((table) => capture.selection.isSelected(table))) return {};
+  return { "table.include.list": "no table of the database matches the include and exclude lists" };
+}
+
 async function check(context: SessionContext): Promise<Problems> {
   await using session = await Session.open(context, "sql");
   const capture = await Capture.open(session, context);
@@ -147,10 +157,8 @@ async function check(context: SessionContext): Promise<Problems> {
     requireLogicalWal(capture);
     await using _replication = await Session.open(context, "replication");
   }
-  const survey = await capture.survey();
-  await capture.targets(survey);
-  if ([...survey.tables.values()].some((table) => capture.selection.isSelected(table))) return {};
-  return { "table.include.list": "no table of the database matches the include and exclude lists" };
+  // Validation has a timeout, which a large catalog must not run into. The task reads the catalog again.
+  return await Promise.race([checkTables(capture), pause(catalogCheckMs, context.signal).then(() => ({}))]);
 }
 
 export const postgresChanges: Source = source({
