@@ -9,6 +9,7 @@ import type { SinkRecord } from "../../record.ts";
 import { dataStreamOf, withTimestamp } from "./data-streams.ts";
 import type { ElasticsearchOptions } from "./options.ts";
 
+const hoisting = "check value.converter, or add HoistField$Value to transforms to give it a field";
 const idBytesMax = 512;
 const timestampMaxMs = 9e12;
 /** How many versions a keyless record reserves. Each update of its document, by anyone, uses one. */
@@ -57,7 +58,7 @@ export function operationOf(
     unavailable === undefined ? value : Object.fromEntries(fields.filter(([, item]) => !isPlaceholder(item)));
   const document = value === null ? null : jsonFormText(known, record.valueSchema);
   if (document?.startsWith("{") === false)
-    throw new DataError(`a document must be an object, not ${kindOf(value)}`);
+    throw new DataError(`a document must be an object, not ${kindOf(value)}; ${hoisting}`);
   const action = document === null ? "delete" : writeAction(document, lacks !== undefined, options);
   const operation = {
     record,

@@ -12,6 +12,7 @@ import { ConfigError, DataError, fullMessage, orElse, retriable } from "../../er
 import type { SinkRecord } from "../../record.ts";
 import { failureText, type HttpRequest, parseUrl, send, shownUrl } from "../http/request.ts";
 import { placeholderTest } from "../jdbc/sink/toast-placeholder.ts";
+import { lostDelete, Tombstones } from "../tombstones.ts";
 import {
   type BulkItem,
   bulkLines,
@@ -84,6 +85,7 @@ class ElasticsearchWriter implements SinkWriter {
   readonly #context: SinkContext<ElasticsearchOptions>;
   readonly #servers: readonly HttpRequest[];
   readonly #isPlaceholder: (value: unknown) => boolean;
+  readonly #tombstones = new Tombstones();
   #server = 0;
   /** Where each partition continues in the write that is in progress, also if the write is retried. */
   readonly #writing = new Map<string, number>();
@@ -124,8 +126,9 @@ class ElasticsearchWriter implements SinkWriter {
     for (const { origin } of records.toReversed()) this.#writing.set(partitionName(origin), origin.offset);
     this.#checkSharedIndex(records);
     const operations: Operation[] = [];
+    const deletes = this.#tombstones.deletesIn(records);
     for (const record of records) {
-      const operation = await this.#operationOf(record);
+      const operation = await this.#operationOf(record, deletes.has(record));
       if (operation !== null) operations.push(...withRemovals(operation, this.#context.options));
     }
     for (const bulk of inBulks(operations, this.#context.options)) {
@@ -208,14 +211,24 @@ class ElasticsearchWriter implements SinkWriter {
   }
 
   /** Null if the record is skipped. */
-  async #operationOf(record: SinkRecord): Promise<Operation | null> {
-    const { options, reject, warn } = this.#context;
+  async #operationOf(record: SinkRecord, isDelete: boolean): Promise<Operation | null> {
+    const { options, reject, warn, flags, skipsBadRecords } = this.#context;
     if (record.value === null) {
-      const behavior = options["behavior.on.null.values"];
+      const given = options["behavior.on.null.values"];
+      const behavior = given ?? (skipsBadRecords ? "fail" : "delete");
       if (behavior === "fail") await reject(record, "it is a tombstone; see behavior.on.null.values");
       if (behavior !== "delete") return null;
       if (record.key === null || ignoresKey(record, options)) {
-        warn(`tombstones in ${record.topic} delete nothing, because their key is missing or ignored`);
+        if (given !== null)
+          warn(`tombstones in ${record.topic} delete nothing, because their key is missing or ignored`);
+        else if (isDelete)
+          flags.raise(
+            lostDelete(
+              record,
+              "key.ignore or a data stream ignores its key",
+              dataStreamOf(options) === null ? "delete" : "ignore",
+            ),
+          );
         return null;
       }
     }
@@ -320,7 +333,9 @@ export const elasticsearchSink: Sink = sink({
   open: (context) => new ElasticsearchWriter(context),
   explain: (records, { options }) =>
     records.map((record) => {
-      if (record.value === null && options["behavior.on.null.values"] !== "delete") return "nothing";
+      const deletes = (options["behavior.on.null.values"] ?? "delete") === "delete";
+      if (record.value === null && (!deletes || record.key === null || ignoresKey(record, options)))
+        return "nothing";
       try {
         const { action, index, id, document } = operationOf(record, options, placeholderTestOf(options));
         return `${action} ${index}/${id}  ${document ?? ""}`.trimEnd();

@@ -42,10 +42,12 @@ export const elasticsearchOptions = {
   "bulk.size.bytes": integer("The maximum size of a request, or -1 for no limit.", 5 * 1024 * 1024, {
     min: -1,
   }),
-  "behavior.on.null.values": oneOf(
-    "For a tombstone: fail, ignore or delete.",
-    ["fail", "ignore", "delete"],
-    "fail",
+  "behavior.on.null.values": unset(
+    oneOf(
+      "For a tombstone: fail, ignore or delete. By default delete, or fail with errors.tolerance=all.",
+      ["fail", "ignore", "delete"],
+      "fail",
+    ),
   ),
   "behavior.on.malformed.documents": oneOf(
     "For a document that cannot be parsed: fail (errors.tolerance applies), ignore or warn.",

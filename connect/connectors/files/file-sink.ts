@@ -6,9 +6,10 @@ import { jsonFormText } from "../../data/json-form.ts";
 import { temporalText } from "../../data/logical-types.ts";
 import { base64 } from "../../data/schema.ts";
 import { DataError } from "../../errors.ts";
-import { filePath, type OptionsOf, oneOf } from "../../options.ts";
+import { filePath, type OptionsOf, oneOf, unset } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
 import { type CsvRow, CsvWriter, csvColumns, csvOptions, csvRow } from "../csv-writer.ts";
+import { lostDelete, Tombstones } from "../tombstones.ts";
 import { AppendedFile, type LineFormat } from "./appended-file.ts";
 
 const table = {
@@ -20,12 +21,22 @@ const table = {
     ["text", "json", "csv"],
     "text",
   ),
+  "behavior.on.null.values": unset(
+    oneOf(
+      "For a tombstone: write null, or ignore it. By default write, and flag a delete that loses its key.",
+      ["write", "ignore"],
+      "write",
+    ),
+  ),
   ...csvOptions,
 };
 
 type Options = OptionsOf<typeof table>;
 
 const keptBytesMax = 8 * 1024 * 1024;
+
+const isIgnored = ({ value }: SinkRecord, options: Options): boolean =>
+  value === null && options["behavior.on.null.values"] === "ignore";
 
 function lineOf({ value, valueSchema }: SinkRecord, { format }: Options): string {
   if (format === "text") {
@@ -102,6 +113,7 @@ class LineBuffer {
 class FileWriter implements SinkWriter {
   readonly #context: SinkContext<Options>;
   readonly #lines = new LineBuffer();
+  readonly #tombstones = new Tombstones();
   /** Null for standard output. */
   #file: AppendedFile | null;
   /** The header that was sent to standard output or a pipe. */
@@ -151,11 +163,16 @@ class FileWriter implements SinkWriter {
 
   /** Null if no record is left to write. */
   async #formatted(records: readonly SinkRecord[]): Promise<LineFormat | null> {
-    const { options, reject } = this.#context;
+    const { options, reject, flags } = this.#context;
+    if (options["behavior.on.null.values"] === null) {
+      for (const record of this.#tombstones.deletesIn(records))
+        flags.raise(lostDelete(record, "the file holds only values", "write"));
+    }
     const rows: CsvRow[] = [];
     const lines = this.#lines;
     lines.clear();
     for (const record of records) {
+      if (isIgnored(record, options)) continue;
       try {
         if (options.format === "csv") rows.push(rowOf(record, options));
         else lines.add(lineOf(record, options));
@@ -187,9 +204,11 @@ export const fileSink: Sink = sink({
   },
   explain(records, { options }) {
     const name = options.file || "standard output";
-    if (options.format !== "csv") return records.map((record) => `${name}: ${lineOf(record, options)}`);
-    const rows = records.map((record) => rowOf(record, options));
+    const rows = options.format === "csv" ? records.map((record) => rowOf(record, options)) : [];
     const writer = new CsvWriter(csvColumns(rows, options), options);
-    return rows.map((row) => `${name}: ${writer.line(row).trimEnd()}`);
+    return records.map((record, at) => {
+      if (isIgnored(record, options)) return "nothing";
+      return `${name}: ${rows[at] === undefined ? lineOf(record, options) : writer.line(rows[at]).trimEnd()}`;
+    });
   },
 });

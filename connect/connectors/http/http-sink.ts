@@ -5,6 +5,7 @@ import { type Problems, type Sink, type SinkContext, type SinkWriter, sink } fro
 import { jsonFormText } from "../../data/json-form.ts";
 import { ConfigError, DataError, orElse } from "../../errors.ts";
 import type { SinkRecord } from "../../record.ts";
+import { lostDelete, Tombstones } from "../tombstones.ts";
 import { DeliveryLedger } from "./delivery-ledger.ts";
 import { OauthTokens } from "./oauth-tokens.ts";
 import { failureText, type HttpResponse, itemsIn, parseHeaders, parseUrl, send } from "./request.ts";
@@ -13,6 +14,7 @@ import { type HttpSinkOptions, httpSinkOptions } from "./sink-options.ts";
 /** Where requests go, and how they are authorized. */
 interface Endpoint {
   readonly urlOf: (record: SinkRecord) => string;
+  readonly sendsKeys: boolean;
   readonly headers: Headers;
   readonly tokens: OauthTokens | null;
   readonly sendsJsonArrays: boolean;
@@ -50,7 +52,8 @@ function endpointOf(options: HttpSinkOptions, signal: AbortSignal): Endpoint {
   const isArray = /\[\s*$/.test(options["batch.prefix"]) && options["batch.separator"].trim() === ",";
   const sendsJsonArrays =
     options["batching.enabled"] && isArray && /json/i.test(headers.get("content-type")!);
-  return { urlOf, headers, tokens: hasTokens ? new OauthTokens(options, signal) : null, sendsJsonArrays };
+  const tokens = hasTokens ? new OauthTokens(options, signal) : null;
+  return { urlOf, sendsKeys: template.includes("${key}"), headers, tokens, sendsJsonArrays };
 }
 
 function urlPart(name: string, text: string | null): string {
@@ -111,6 +114,7 @@ class HttpWriter implements SinkWriter {
   readonly #context: SinkContext<HttpSinkOptions>;
   readonly #endpoint: Endpoint;
   readonly #ledgers = new Map<string, DeliveryLedger>();
+  readonly #tombstones = new Tombstones();
   #isStopping = false;
 
   constructor(context: SinkContext<HttpSinkOptions>) {
@@ -149,6 +153,11 @@ class HttpWriter implements SinkWriter {
   }
 
   async write(records: readonly SinkRecord[]): Promise<void> {
+    const { options, flags } = this.#context;
+    if (options["behavior.on.null.values"] === null && !this.#endpoint.sendsKeys) {
+      for (const record of this.#tombstones.deletesIn(records))
+        flags.raise(lostDelete(record, "http.url has no ${key}", "send"));
+    }
     const byLedger = Map.groupBy(records, ({ origin }) => this.#ledger(origin));
     for (const [ledger, own] of byLedger) ledger.begin(own.map(({ origin }) => origin.offset));
     const outgoing: Outgoing[] = [];
@@ -157,7 +166,7 @@ class HttpWriter implements SinkWriter {
       const item = await this.#prepare(record);
       if (item !== null) outgoing.push(item);
     }
-    if (this.#context.options["batching.enabled"]) await this.#sendBatches(outgoing);
+    if (options["batching.enabled"]) await this.#sendBatches(outgoing);
     else await this.#sendEach(outgoing);
     for (const ledger of byLedger.keys()) ledger.end();
   }
@@ -165,7 +174,7 @@ class HttpWriter implements SinkWriter {
   /** Null if the record is not to be sent. */
   async #prepare(record: SinkRecord): Promise<Outgoing | null> {
     const { options, log } = this.#context;
-    const behavior = record.value === null ? options["behavior.on.null.values"] : "send";
+    const behavior = record.value === null ? (options["behavior.on.null.values"] ?? "send") : "send";
     const { urlOf, sendsJsonArrays } = this.#endpoint;
     try {
       if (behavior === "send") return { record, url: urlOf(record), body: bodyOf(record, sendsJsonArrays) };
@@ -229,7 +238,8 @@ class HttpWriter implements SinkWriter {
       await this.#send(batch.slice(half));
     } else {
       const record = records[0]!;
-      await reject(record, failureText(response));
+      const hint = record.value === null ? "; it is a tombstone, see behavior.on.null.values" : "";
+      await reject(record, failureText(response) + hint);
       this.#ledger(record.origin).rejected(record.origin.offset);
     }
   }
@@ -281,7 +291,8 @@ export const httpSink: Sink = sink({
   explain(records, { options }) {
     const { urlOf, sendsJsonArrays } = endpointOf(options, AbortSignal.abort());
     return records.map((record) => {
-      if (record.value === null && options["behavior.on.null.values"] !== "send") return "nothing";
+      if (record.value === null && (options["behavior.on.null.values"] ?? "send") !== "send")
+        return "nothing";
       const { origin, pathname } = new URL(urlOf(record));
       const body = Buffer.from(bodyOf(record, sendsJsonArrays)).toString("utf8");
       return `${options["request.method"]} ${origin}${pathname}  ${body}`;

@@ -9,6 +9,7 @@ import {
   oneOf,
   secret,
   text,
+  unset,
   unsupported,
 } from "../../options.ts";
 import { keyStoreOption, proxyOption, retryOption } from "./shared-options.ts";
@@ -54,10 +55,13 @@ export const httpSinkOptions = {
   "batch.prefix": text("The text before a batch.", "["),
   "batch.suffix": text("The text after a batch.", "]"),
   "batch.separator": text("The text between the records of a batch.", ","),
-  "behavior.on.null.values": oneOf(
-    "For a tombstone: send null, ignore it, log it or fail.",
-    ["send", "ignore", "log", "fail"],
-    "send",
+  "behavior.on.null.values": unset(
+    oneOf(
+      "For a tombstone: send null, ignore it, log it or fail. By default send, and flag a delete " +
+        "that loses its key.",
+      ["send", "ignore", "log", "fail"],
+      "send",
+    ),
   ),
   "rejected.statuses": statuses("Status codes that indicate a bad record.", ["400", "409", "413", "422"]),
   "accepted.statuses": statuses("Status codes other than 2xx that indicate success.", []),

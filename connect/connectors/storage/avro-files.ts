@@ -32,7 +32,10 @@ export function avroFileFormat(options: OptionsOf<typeof avroFileOptions>): File
   const rowOf = ({ schema, value }: Data): AvroRow => {
     if (schema === null && value === null) return nullRow;
     if (schema === null) {
-      throw new DataError("AvroFormat needs a schema. Use a converter that provides one, or JsonFormat.");
+      throw new DataError(
+        "AvroFormat needs a schema. Set format.class to JsonFormat or ParquetFormat, or value.converter " +
+          "to one that provides a schema.",
+      );
     }
     if (!writers.has(schema)) {
       const { text, encode } = mapping!.avroWriter(schema, {

@@ -7,6 +7,7 @@ import type { Data, Schema } from "../../data/schema.ts";
 import { ConfigError, DataError, orElse } from "../../errors.ts";
 import { flag, ignored, integer, type OptionsOf, oneOf, text, unset } from "../../options.ts";
 import type { SinkRecord } from "../../record.ts";
+import { Tombstones } from "../tombstones.ts";
 import type { FileFormat } from "./file-format.ts";
 import { findFormat, formatOptions } from "./file-formats.ts";
 import { FilePaths, type NamingRules, pathOptions } from "./file-paths.ts";
@@ -38,12 +39,18 @@ export const storageOptions = {
   "keys.format.class": text("The format of key files.", "JsonFormat"),
   "store.kafka.headers": flag("Write headers to separate files.", false),
   "headers.format.class": text("The format of header files.", "JsonFormat"),
-  "behavior.on.null.values": oneOf(
-    "For a tombstone: fail, ignore it, or write its key (needs store.kafka.keys).",
-    ["fail", "ignore", "write"],
-    "fail",
+  "behavior.on.null.values": unset(
+    oneOf(
+      "For a tombstone: fail, ignore it, or write its key (needs store.kafka.keys). By default, its key " +
+        "is written unless it follows a delete event; with errors.tolerance=all, it is a bad record.",
+      ["fail", "ignore", "write"],
+      "fail",
+    ),
   ),
-  "tombstone.encoded.partition": text("The folder for the keys of tombstones.", "tombstone"),
+  "tombstone.encoded.partition": text(
+    "The folder for the keys of tombstones. By default _deletes, or tombstone if you set write.",
+    null,
+  ),
   "behavior.on.existing.files": unset(
     oneOf("For a conflicting file, instead of holding its partition back.", ["fail", "overwrite"], "fail"),
   ),
@@ -62,6 +69,7 @@ export const storageOptions = {
 };
 
 export type StorageOptions = OptionsOf<typeof storageOptions>;
+export type OnTombstone = StorageOptions["behavior.on.null.values"];
 
 /** A record's row in each of its files. A tombstone has none in the file of values. */
 export type Rows = readonly unknown[];
@@ -125,6 +133,13 @@ function partsOf(options: StorageOptions, gzipLevel: number | null): RecordPart[
   } else if (options["behavior.on.null.values"] === "write") {
     const message = "behavior.on.null.values=write stores the keys of tombstones. Set store.kafka.keys=true.";
     throw new ConfigError(message, "behavior.on.null.values");
+  } else {
+    const format = findFormat("JsonFormat", "keys.format.class", options, gzipLevel);
+    parts.push({
+      infix: ".keys",
+      format,
+      dataOf: (record) => (record.value === null ? keyData(record) : null),
+    });
   }
   if (options["store.kafka.headers"]) {
     parts.push({ infix: ".headers", format: formatOf("headers.format.class"), dataOf: headersOf });
@@ -135,6 +150,7 @@ function partsOf(options: StorageOptions, gzipLevel: number | null): RecordPart[
 export class FileLayout {
   readonly rules: RoundRules;
   readonly warnings: string[] = [];
+  readonly tombstoneFolder: string;
   readonly #options: StorageOptions;
   readonly #paths: FilePaths;
   readonly #parts: readonly RecordPart[];
@@ -144,6 +160,10 @@ export class FileLayout {
     this.#options = options;
     this.#paths = new FilePaths(options, naming);
     this.#parts = partsOf(options, gzipLevel);
+    // Hive, Spark and Trino skip a folder with a leading underscore, and so do not take its files for rows.
+    this.tombstoneFolder =
+      options["tombstone.encoded.partition"] ??
+      (options["behavior.on.null.values"] === null ? "_deletes" : "tombstone");
     const extensions = this.#parts.map(({ format }) => format.extension);
     if (extensions.includes(".parquet.gz")) {
       this.warnings.push(
@@ -173,9 +193,9 @@ export class FileLayout {
   }
 
   /** Null for a record that is skipped. Throws DataError for a bad one. */
-  entryOf(record: SinkRecord, clockMs: number, raise: Raise): Entry<Rows> | null {
+  entryOf(record: SinkRecord, clockMs: number, raise: Raise, byDefault?: OnTombstone): Entry<Rows> | null {
     const isTombstone = record.value === null;
-    const onTombstone = this.#options["behavior.on.null.values"];
+    const onTombstone = this.#options["behavior.on.null.values"] ?? byDefault;
     if (isTombstone && onTombstone === "ignore") return null;
     if (isTombstone && onTombstone === "fail") {
       throw new DataError(
@@ -189,10 +209,8 @@ export class FileLayout {
     return {
       offset: record.origin.offset,
       timeMs: isTombstone ? null : this.#paths.timeOf(record, raise),
-      folder: isTombstone
-        ? this.#options["tombstone.encoded.partition"]
-        : this.#paths.folderOf(record, clockMs, raise),
-      layout: rows.length === 1 ? rows[0]!.layout : rows.map((row) => row?.layout ?? "none").join(),
+      folder: isTombstone ? this.tombstoneFolder : this.#paths.folderOf(record, clockMs, raise),
+      layout: rows.map((row) => row?.layout ?? "none").join(),
       bytes: rows.reduce((sum, row) => sum + (row?.bytes ?? 0), 0),
       row: rows.map((row) => row?.content),
       schema: isTombstone ? null : record.valueSchema,
@@ -237,9 +255,11 @@ export class FileLayout {
   /** For each record, the file that it would start. */
   async explain(records: readonly SinkRecord[], root: string): Promise<string[]> {
     await this.load();
+    const deletes = new Tombstones().deletesIn(records);
     return records.map((record) => {
       try {
-        const entry = this.entryOf(record, Date.now(), () => {});
+        const byDefault = deletes.has(record) && record.key !== null ? "write" : "ignore";
+        const entry = this.entryOf(record, Date.now(), () => {}, byDefault);
         if (entry === null) return "skipped: the record is a tombstone";
         const { topic, partition, offset } = record.origin;
         const file = { ...entry, firstOffset: offset, lastOffset: offset, rows: [entry.row] };

@@ -39,6 +39,7 @@ class World {
   /** The number of uploads that succeed before one fails. */
   uploadsLeft = Number.POSITIVE_INFINITY;
   canCommit = true;
+  skipsBadRecords = true;
   /** The connector that the store names as the writer of all files. */
   writerOfFiles: string | undefined;
   writer!: StorageWriter;
@@ -54,6 +55,7 @@ class World {
       options,
       connector: "lake",
       flags: this.flags,
+      skipsBadRecords: this.skipsBadRecords,
       warn: (message) => void this.warnings.push(message),
       reject: async ({ offset }) => void this.rejected.push(offset),
       noteOf: (_topic, partition) => this.committed[partition]!.note,
@@ -356,6 +358,32 @@ describe("a writer", () => {
       "topics/t/tombstone/t+0+0000000001.keys.json": '"b"\n',
       "topics/t/tombstone/t+0+0000000001.headers.json": "[]\n",
     });
+  });
+
+  it("by default writes the key of a tombstone that follows no delete event, also in a replay", async () => {
+    const world = Object.assign(new World(), { skipsBadRecords: false, uploadsLeft: 0 });
+    const values = [{ op: "d", before: { id: 0 } }, null, null, { id: 3 }];
+    const records = values.map((value, offset) => ({ ...recordAt(offset, value), key: { id: offset } }));
+    world.start({ "flush.size": 3 });
+    await expect(world.write(records)).rejects.toThrow("the store is down");
+    world.start({ "flush.size": 3 });
+    await world.write(records);
+    expect(world.ids).toEqual({
+      "partition=0/t+0+0000000000.json": [0, 3],
+      "_deletes/t+0+0000000002.keys.json": [2],
+    });
+    expect([world.warnings[0], world.problems]).toEqual([expect.stringContaining("_deletes"), []]);
+  });
+
+  it.each([
+    [{ "behavior.on.null.values": "ignore" }, false, []],
+    [{ "behavior.on.null.values": "fail" }, false, [0]],
+    [{}, true, [0]],
+  ])("writes no tombstone with %o, and skipping of bad records %s", async (options, skips, rejected) => {
+    const world = Object.assign(new World(), { skipsBadRecords: skips });
+    world.start({ "flush.size": 1, ...options });
+    await world.write([{ ...recordAt(0, null), key: "a" }]);
+    expect([world.ids, world.rejected, world.warnings]).toEqual([{}, rejected, []]);
   });
 
   it("with NONE starts a new Parquet file when the schema changes, and only then", async () => {

@@ -6,7 +6,8 @@ import type { SinkContext, SinkWriter } from "../../connector.ts";
 import { ConfigError, DataError, RetriableError } from "../../errors.ts";
 import type { Flag } from "../../flags.ts";
 import type { SinkRecord } from "../../record.ts";
-import type { FileLayout, OutputFile, Rows, StorageOptions } from "./file-layout.ts";
+import { lostDelete, Tombstones } from "../tombstones.ts";
+import type { FileLayout, OnTombstone, OutputFile, Rows, StorageOptions } from "./file-layout.ts";
 import { FileRounds, idleNote, type Round } from "./file-rounds.ts";
 
 export interface StoredFile {
@@ -57,6 +58,7 @@ export class StorageWriter implements SinkWriter {
   readonly #layout: FileLayout;
   readonly #store: FileStore;
   readonly #partitions = new Map<string, Partition>();
+  readonly #tombstones = new Tombstones();
   readonly #raise = (flag: Flag): void => this.#context.flags.raise(flag);
   /** True from the start of `write` until it succeeds, so also between a failure and its retry. */
   #isWriting = false;
@@ -88,6 +90,7 @@ export class StorageWriter implements SinkWriter {
     if (all().reduce((sum, { endedBytes }) => sum + endedBytes, 0) > limit) {
       throw new RetriableError("Files that are waiting for an offset commit exceed max.buffered.bytes.");
     }
+    const deletes = this.#tombstones.deletesIn(records);
     for (const record of records) {
       const { topic, partition, offset } = record.origin;
       if (this.#partitionOf(topic, partition).held !== undefined) continue;
@@ -96,7 +99,7 @@ export class StorageWriter implements SinkWriter {
         this.#restart(topic, partition);
       }
       const { rounds } = this.#partitionOf(topic, partition);
-      const reason = this.#buffer(record, rounds);
+      const reason = this.#buffer(record, rounds, deletes.has(record));
       if (reason === null) continue;
       await this.#context.reject(record, reason);
       rounds.skip(offset);
@@ -119,15 +122,33 @@ export class StorageWriter implements SinkWriter {
     this.#partitionOf(topic, partition, idleNote);
   }
 
+  /** What becomes of a tombstone unless behavior.on.null.values is set. */
+  #defaultFor(record: SinkRecord, isDelete: boolean): OnTombstone {
+    const { options, skipsBadRecords, warn } = this.#context;
+    if (skipsBadRecords) return "fail";
+    if (!isDelete || options["behavior.on.null.values"] !== null) return "ignore";
+    if (record.key === null) {
+      this.#raise(lostDelete(record));
+      return "ignore";
+    }
+    warn(
+      `The keys that ${record.origin.topic} deletes are in the folder ${this.#layout.tombstoneFolder}, ` +
+        "apart from its rows. To get each delete as a row, in order, set ExtractNewRecordState's " +
+        "delete.tombstone.handling.mode=rewrite.",
+    );
+    return "write";
+  }
+
   /** Returns why the record is a bad one, or null. */
-  #buffer(record: SinkRecord, rounds: FileRounds<Rows>): string | null {
+  #buffer(record: SinkRecord, rounds: FileRounds<Rows>, isDelete: boolean): string | null {
     const { topic, offset } = record.origin;
     if (record.topic !== topic) {
       this.#context.warn("A transform renames the topic, but files are named after the original one.");
     }
     const nowMs = Date.now();
     try {
-      const entry = this.#layout.entryOf(record, rounds.begin(offset, nowMs), this.#raise);
+      const byDefault = this.#defaultFor(record, isDelete);
+      const entry = this.#layout.entryOf(record, rounds.begin(offset, nowMs), this.#raise, byDefault);
       if (entry === null) rounds.skip(offset);
       else rounds.add(entry, nowMs);
       return null;
