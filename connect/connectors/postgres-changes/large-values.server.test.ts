@@ -193,11 +193,12 @@ describe("unchanged TOAST values", { ...skipWhen(missingPostgres), timeout: 120_
     };
     const values = { "char(3000)": "x", jsonb: `["${"j".repeat(3_000)}"]`, bytea: "b".repeat(3_000) };
     const all = [...Object.entries(keys), ...Object.entries(values)];
+    const external = all.map((_, at) => `ALTER "c ${at}" SET STORAGE EXTERNAL`).slice(-4);
     const setup = `CREATE SCHEMA other; CREATE EXTENSION citext SCHEMA other; CREATE TYPE mood AS ENUM ('ok');
       CREATE DOMAIN feeling AS mood; CREATE TYPE pair AS (a int, b int);
       CREATE TABLE "T""$1" (n int, ${all.map(([type], at) => `"c ${at}" ${type}`)},
         PRIMARY KEY (${Object.keys(keys).map((_, at) => `"c ${at}"`)}));
-      ALTER TABLE "T""$1" ${all.slice(-4).map((_, at) => `ALTER "c ${all.length - 1 - at}" SET STORAGE EXTERNAL`)};
+      ALTER TABLE "T""$1" ${external};
       INSERT INTO "T""$1" VALUES (0, ${all.map(([, text]) => `'${text}'`)})`;
     await using shop = await ChangeFixture.create(server, setup);
     const { records, offset } = await shop.run();
@@ -208,7 +209,8 @@ describe("unchanged TOAST values", { ...skipWhen(missingPostgres), timeout: 120_
   });
 
   it("are read for rows that lack different columns", async () => {
-    const setup = `${withSecret} UPDATE t SET secret = NULL WHERE id = 1; UPDATE t SET body = 'x' WHERE id = 2`;
+    const setup = `${withSecret} UPDATE t SET secret = NULL WHERE id = 1;
+      UPDATE t SET body = 'x' WHERE id = 2`;
     const { lines } = await capture(setup, ["UPDATE t SET n = 1"]);
     expect(lines).toEqual(["u 1 1 a ", "u 2 1 x s"]);
   });
@@ -404,8 +406,12 @@ describe("unchanged TOAST values", { ...skipWhen(missingPostgres), timeout: 120_
       linesOf((await valuesOf(cluster, "shop.public.t")).map((value) => ({ value })));
     await shop.db.sql(touch);
     await expect.poll(lines).toEqual(["u 1 1 ?"]);
+    const spy = vi.spyOn(Session.prototype, "tuples");
+    spy.mockClear();
     await shop.db.sql(`${touch}; UPDATE t SET n = 5 WHERE id = 2`);
     await expect.poll(lines).toEqual(["u 1 1 ?", "u 1 2 ?", "u 2 5 b"]);
+    // The value that was refused has not been read again.
+    expect(JSON.stringify(spy.mock.settledResults).length).toBeLessThan(50_000);
     const [flag, ...others] = await worker.flags("shop");
     expect([flag!.id, others, await worker.state("shop")]).toEqual([missing, [], "RUNNING"]);
     expect(flag!.problem).toMatch(/max\.(message\.bytes|request\.size)/);

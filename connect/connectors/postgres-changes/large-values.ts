@@ -9,7 +9,7 @@ import { DataError, fullMessage } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
 import { hasSeen } from "./offsets.ts";
 import type { Message, RowMessage, Tuple } from "./pgoutput.ts";
-import { type FoundRow, type Request, RowLookup } from "./row-lookup.ts";
+import { type FoundRow, type Request, RowLookup, rowBytesMax } from "./row-lookup.ts";
 import { isLockTimeout, sqlStateOf } from "./session.ts";
 import { grantFor, UnreadableTable } from "./snapshot.ts";
 import { flagId, setFlags } from "./table-flags.ts";
@@ -18,7 +18,6 @@ import { fullName } from "./table-selection.ts";
 
 /** The limit for the values that are read ahead, and for those in one list of records. */
 const batchBytesMax = 8 * 1024 * 1024;
-const rowBytesMax = 64 * 1024 * 1024;
 /** How long one batch waits for locks and commits. A commit may be waiting for this very connector. */
 const patienceMs = 3_000;
 /** Each failure is a line in the server's log, so a flagged table is not tried for every batch. */
@@ -32,6 +31,7 @@ interface Wanted {
 }
 
 type Waiting = Wanted & { readonly format: TableFormat; readonly event: SourceRecord };
+type Found = Pick<Request & RowLookup, "columns" | "hasDeletes"> & { readonly row: FoundRow | null };
 type Problem = { readonly reason: string; readonly isLasting: boolean };
 
 /** The old row has the large values of the replica identity. */
@@ -49,8 +49,8 @@ export class LargeValues {
   readonly #isUsed: boolean;
   readonly #waiting: Waiting[] = [];
   readonly #lookups = new WeakMap<TableFormat, RowLookup>();
-  readonly #found = new WeakMap<RowMessage, FoundRow & Pick<Request & RowLookup, "columns" | "hasDeletes">>();
-  /** By table: when its last read failed, and the size of the smallest row that Kafka has refused. */
+  readonly #found = new WeakMap<RowMessage, Found>();
+  /** By table: when its last read failed, and the stored size of values that Kafka has refused. */
   readonly #failedMs = new Map<string, number>();
   readonly #refusedBytes = new Map<string, number>();
   #bytes = 0;
@@ -100,24 +100,25 @@ export class LargeValues {
     const found = this.#found.get(message);
     this.#found.delete(message);
     if (found === undefined) return event;
-    if (found.bytes === null) {
+    if (found.row === null) {
       const { "skipped.operations": skipped, "accept.stale.rows": accepted } = this.#capture.options;
       const keepsRows = skipped.some((it) => /d/i.test(it)) || accepted.includes(name);
       // Otherwise a delete follows, or the flag for stale rows.
       if (!keepsRows && found.hasDeletes) return event;
       return this.#lost(name, event, "their rows were gone when they were read, and no delete may follow");
     }
-    this.#bytes += found.bytes;
+    const { values, bytes, storedBytes } = found.row;
+    this.#bytes += bytes;
     const tooLarge = (reason: string): SourceRecord => {
       this.#flag(name, `their rows are too large: ${reason}. Raise the limit, or set column.exclude.list`);
       return event;
     };
-    if (found.values === null) return tooLarge(`one has ${found.bytes} bytes`);
-    const { values, columns } = found;
+    if (values === null) return tooLarge(`one has at least ${Math.max(bytes, storedBytes)} bytes`);
+    const { columns } = found;
     const row = rowOf(message).map((text, at) => (text === undefined ? values[columns.indexOf(at)] : text));
-    const bytes = row.reduce((sum, text) => sum + (text?.length ?? 0), 0);
     const fallback = (reason: string): SourceRecord => {
-      this.#refusedBytes.set(name, Math.min(bytes, this.#refusedBytes.get(name) ?? rowBytesMax));
+      // Unless the rest of the row is to blame, values like these are not read again while the flag lasts.
+      if (bytes > message.after!.join("").length) this.#refusedBytes.set(name, storedBytes);
       return tooLarge(reason);
     };
     try {
@@ -150,7 +151,7 @@ export class LargeValues {
       columns: [...new Set(rows.flatMap((row) => format.unsent(row)))],
       rows,
       bytesMax: Math.ceil((batchBytesMax * wanted.length) / (1 + later.filter(hasGaps).length)),
-      rowBytesMax: this.#refusedBytes.get(name) ?? rowBytesMax,
+      storedBytesMax: this.#refusedBytes.get(name) ?? rowBytesMax,
     };
     const startMs = performance.now();
     let problem = await this.#read(format, wanted, request);
@@ -184,7 +185,7 @@ export class LargeValues {
       const { message, xid } = wanted[at]!;
       // A commit is streamed before it becomes visible.
       if (result.snapshot !== null && !hasSeen(result.snapshot, xid)) break;
-      this.#found.set(message, { ...row, columns: request.columns, hasDeletes: lookup.hasDeletes });
+      this.#found.set(message, { row, columns: request.columns, hasDeletes: lookup.hasDeletes });
     }
     const reason = "their commits were not visible in time, as when a synchronous standby is down";
     return this.#found.has(wanted[0]!.message) ? null : { reason, isLasting: false };

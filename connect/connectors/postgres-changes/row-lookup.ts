@@ -29,9 +29,10 @@ interface Current {
 }
 
 export interface FoundRow {
-  /** The size of its values. Null if there is no such row. */
-  readonly bytes: number | null;
-  /** Null unless the row exists and is smaller than `rowBytesMax`. */
+  /** The size of its values in the table, and that of the text which was made of them. */
+  readonly storedBytes: number;
+  readonly bytes: number;
+  /** Null if they are too large. */
   readonly values: Tuple | null;
 }
 
@@ -42,8 +43,11 @@ export interface Request {
   readonly rows: readonly Tuple[];
   /** The result ends with the last row that fits, but always has the first. */
   readonly bytesMax: number;
-  readonly rowBytesMax: number;
+  /** Values from this stored size on are not even fetched by the server. */
+  readonly storedBytesMax: number;
 }
+
+export const rowBytesMax: number = 64 * 1024 * 1024;
 
 /** Changes with the definition of any column of the table $1. */
 const version = `(SELECT string_agg(concat(attnum, ':', xmin), ' ' ORDER BY attnum) FROM pg_attribute
@@ -99,23 +103,21 @@ export class RowLookup {
 
   /**
    * Resolves with null if the table has been altered since `open`, and without a snapshot if it was dropped.
-   * Throws UnreadableTable if it lacks a column.
+   * A row that is gone is null. Throws UnreadableTable if the table lacks a column.
    */
-  async read(request: Request): Promise<{ snapshot: string | null; rows: FoundRow[] } | null> {
+  async read(request: Request): Promise<{ snapshot: string | null; rows: (FoundRow | null)[] } | null> {
     const { oid, name, version } = this.#current;
-    const { key, rows, bytesMax, rowBytesMax } = request;
-    if (name === null) return { snapshot: null, rows: rows.map(() => ({ bytes: null, values: null })) };
+    const { key, rows, bytesMax, storedBytesMax } = request;
+    if (name === null) return { snapshot: null, rows: rows.map(() => null) };
     const keys = JSON.stringify(rows.map((row) => key.map((index) => row[index])));
-    const values = [this.#relation.oid, version, name, oid, keys, rows.length, bytesMax, rowBytesMax];
+    const values = [this.#relation.oid, version, name, oid, keys, rows.length, bytesMax, storedBytesMax];
     const [first, ...found] = await this.#capture.session.tuples(this.#select(request), values.map(String));
     if (first === undefined) return null;
-    return {
-      snapshot: first[1]!,
-      rows: found.map(([size, ...values]) => {
-        const bytes = size === null ? null : Number(size);
-        return { bytes, values: bytes !== null && bytes < rowBytesMax ? values : null };
-      }),
+    const rowOf = ([stored, size, ...values]: Tuple): FoundRow => {
+      const isRead = Number(stored) < storedBytesMax && Number(size) < rowBytesMax;
+      return { storedBytes: Number(stored), bytes: Number(size), values: isRead ? values : null };
     };
+    return { snapshot: first[2]!, rows: found.map((row) => (row[0] === null ? null : rowOf(row))) };
   }
 
   /** The recursion goes from key to key, so that it can stop at the limit. It starts with the snapshot. */
@@ -130,18 +132,21 @@ export class RowLookup {
     if (oid !== this.#relation.oid) conditions.push("t.tableoid = $1");
     const each = (sql: (value: string, column: string) => string, separator = ", "): string =>
       columns.map((index) => sql(`v${index}`, `t.${sqlIdentifier(nameOf(index))}`)).join(separator);
+    const stored = each((_, c) => `COALESCE(pg_column_size(${c}), 0)::int8`, " + ");
     // Unlike a cast to text, concat uses the type's output function, as the stream does.
-    const texts = each((v, c) => `CASE num_nulls(${c}) WHEN 0 THEN concat(${c}) END COLLATE "C" AS ${v}`);
-    return `WITH RECURSIVE found (n, total, size, ${each((v) => v)}) AS (
-        SELECT 0, 0::int8, 0::int8, ${each(() => `txid_current_snapshot()::text COLLATE "C"`)}
+    const texts = each(
+      (v, c) => `CASE WHEN num_nulls(${c}) = 0 AND ${stored} < $8 THEN concat(${c}) END ${v}`,
+    );
+    return `WITH RECURSIVE found (n, total, stored, size, ${each((v) => v)}) AS (
+        SELECT 0, 0::int8, 0::int8, 0::int8, ${each(() => `txid_current_snapshot()::text COLLATE "C"`)}
         WHERE ${version} = $2 AND to_regclass($3)::oid = $4::oid
         UNION ALL
-        SELECT n + 1, total + COALESCE(r.size, 0), r.size,
-          ${each((v) => `CASE WHEN r.size < $8::int8 THEN r.${v} END`)}
+        SELECT n + 1, total + COALESCE(size, 0), stored, size,
+          ${each((v) => `CASE WHEN size < ${rowBytesMax} THEN ${v} END COLLATE "C"`)}
         FROM (SELECT n, total FROM found WHERE n < $6::int AND total < $7::int8) f LEFT JOIN LATERAL (
           SELECT *, ${each((v) => `COALESCE(octet_length(${v}), 0)::int8`, " + ")} AS size FROM (
-            SELECT ${texts} FROM ${isPartitioned ? "" : "ONLY "}${name} t
+            SELECT ${stored} AS stored, ${texts} FROM ${isPartitioned ? "" : "ONLY "}${name} t
             WHERE ${conditions.join(" AND ")} LIMIT 1) v) r ON true)
-      SELECT size, ${each((v) => v)} FROM found WHERE n <= 1 OR total <= $7`;
+      SELECT stored, size, ${each((v) => v)} FROM found WHERE n <= 1 OR total <= $7`;
   }
 }
