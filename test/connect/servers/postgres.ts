@@ -41,7 +41,7 @@ function debianBuild(): PostgresBuild {
   return { bin, missing: bin === "" ? "PostgreSQL is not installed (apt-get install postgresql)" : null };
 }
 
-const defaultBuild = process.env.OTTLA_POSTGRES === "18" ? postgres18() : debianBuild();
+export const defaultBuild: PostgresBuild = process.env.OTTLA_POSTGRES === "18" ? postgres18() : debianBuild();
 
 export const missingPostgres: string | null = defaultBuild.missing;
 
