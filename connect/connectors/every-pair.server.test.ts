@@ -1,5 +1,5 @@
-// test: every built-in source feeds every built-in sink with their defaults. A pair either works, or its first
-// error or flag names the remedy. test/connect/type-matrix has the unusual types and values.
+// test: every built-in source feeds every built-in sink with their defaults. A pair either works, or its
+// first error or flag names the remedy. test/connect/type-matrix has the unusual types and values.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { contentOf } from "../../test/connect/every-pair/contents.ts";
 import { type Destination, sinks } from "../../test/connect/every-pair/sinks.ts";

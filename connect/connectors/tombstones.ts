@@ -9,7 +9,7 @@ import type { Flag } from "../flags.ts";
 import type { SinkRecord } from "../record.ts";
 import { envelopeOf } from "../transforms/debezium.ts";
 
-/** Also true for a row that ExtractNewRecordState has rewritten, and for JSON that no converter has parsed. */
+/** Also true for a row that ExtractNewRecordState has rewritten, and for JSON as text or bytes. */
 function isDeleteEvent(record: SinkRecord): boolean {
   const raw = record.value instanceof Uint8Array ? fromUtf8(record.value) : record.value;
   const json = typeof raw === "string" ? orElse(() => JSON.parse(raw), null) : raw;

@@ -1,4 +1,4 @@
-// test: each built-in sink and file format with only the required options, and what it should make of a topic.
+// test: each built-in sink and file format with the required options, and what it should make of a topic.
 import { globSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { GetObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
@@ -31,7 +31,7 @@ export interface Destination {
 export type Variant = (feed: Feed, name: string, world: World) => Promise<Destination | null>;
 
 const isUnwrapped = ({ table, values }: Feed): boolean => table !== undefined && values === "rows";
-const writtenRows = ({ changes }: Feed): Row[] => changes.flatMap(({ op, row }) => (op === "d" ? [] : row));
+const writtenRows = ({ changes }: Feed): Row[] => changes.flatMap(({ op, row }) => (op === "d" ? [] : [row]));
 
 /** The values of the topic that are not tombstones. */
 const valuesOf = (feed: Feed): unknown[] =>
