@@ -24,7 +24,7 @@ export async function differences(db: TestDatabase, table: string, copy: readonl
     [table],
   );
   const columns = found.map(({ attname }) => attname).join();
-  const rows = copy.map((row) => (typeof row.term === "number" ? { ...row, term: `${row.term} us` } : row));
+  const rows = copy.map((row) => (/^\d+$/.test(String(row.term)) ? { ...row, term: `${row.term} us` } : row));
   const copied = `SELECT ${columns} FROM jsonb_populate_recordset(NULL::${table}, $1)`;
   const original = `SELECT ${columns} FROM ${table}`;
   const lines = await db.sql(
@@ -32,7 +32,7 @@ export async function differences(db: TestDatabase, table: string, copy: readonl
      UNION ALL SELECT 'has ' || x::text FROM (${copied} EXCEPT ALL ${original}) x LIMIT 3`,
     [JSON.stringify(rows)],
   );
-  return lines.map(({ line }) => String(line));
+  return lines.map(({ line }) => String(line).replace(/[0-9a-f]{200,}/, "(large)"));
 }
 
 /** Runs a flag's `ottla connect` command as a shell would, and returns its exit code. */

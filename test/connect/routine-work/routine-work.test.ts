@@ -1,5 +1,5 @@
 // test: migrations and maintenance under load, with default settings. The application never fails, untouched
-// tables keep flowing, and each copy ends equal to its table, if need be after the command that its flag
+// tables keep flowing, and each copy and reader ends equal to SQL, if need be after the command that a flag
 // names.
 import { expect, it } from "vitest";
 import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
@@ -10,6 +10,7 @@ import { password, type TestDatabase } from "../servers/database-server.ts";
 import { missingPostgres, startPostgres } from "../servers/postgres.ts";
 import { TestWorker } from "../test-worker.ts";
 import { copyOf, differences, runRepair } from "./copies.ts";
+import { files, lateCopy, patience, type Reader, streamsJoin, streamsSum } from "./readers.ts";
 import * as shop from "./shop.ts";
 
 /** One connector captures everything, partitions included. The other names partitions after their tables. */
@@ -21,7 +22,14 @@ const connectors = {
     options: { "table.include.list": "[a-z\\d]+\\.[a-z\\d]+" },
   },
 };
-const patience = { timeout: 150_000, interval: 500 };
+/** A third one emits plain rows, for the sum. */
+const ledgerRows = {
+  "table.include.list": shop.ledgers.join(),
+  transforms: "unwrap",
+  "transforms.unwrap.type": "ExtractNewRecordState",
+};
+/** These flags have no repair. They concern events and the bytes of keys, rather than the current rows. */
+const dismissed = /^(missed-events|key-format):/;
 
 interface Step {
   readonly name: string;
@@ -46,7 +54,8 @@ function stepsOf(random: SeededRandom, spread: number): Step[] {
   };
   const plain = assign({ ...shop.harmlessWork, ...shop.flaggedWork }, shop.plainTables);
   const partitions = { ...shop.harmlessPartitionWork, ...shop.flaggedPartitionWork };
-  return shuffled([...plain, ...assign(partitions, shop.partitionedTables)], random);
+  const others = [...assign(partitions, shop.partitionedTables), ...assign(shop.ledgerWork, shop.ledgers)];
+  return shuffled([...plain, ...others], random);
 }
 
 /** Runs the application until it is disposed of, and then checks that none of its statements has failed. */
@@ -70,7 +79,7 @@ function runApplication(db: TestDatabase, random: SeededRandom): AsyncDisposable
   };
 }
 
-it(`routine work ends no capture and spoils no copy (seed ${testSeed})`, {
+it(`routine work ends no capture and misleads no reader (seed ${testSeed})`, {
   ...skipWhen(missingPostgres),
   timeout: 900_000,
 }, async () => {
@@ -78,11 +87,11 @@ it(`routine work ends no capture and spoils no copy (seed ${testSeed})`, {
   await using server = await startPostgres();
   await using db = await server.createDatabase();
   await shop.createShop(db);
-  await using cluster = await Cluster.start({ brokers: 1 });
+  await using cluster = await Cluster.start({ brokers: 1, settings: { "log.cleaner.backoff.ms": 200 } });
   await using worker = await TestWorker.start(cluster, {});
   const login = { "database.user": "admin", "database.password": password, "database.dbname": db.name };
   const address = { "database.hostname": "127.0.0.1", "database.port": server.port };
-  for (const [name, { options }] of Object.entries(connectors)) {
+  for (const [name, { options }] of Object.entries({ ...connectors, rows: { options: ledgerRows } })) {
     await worker.put(name, {
       "connector.class": "postgres-changes",
       "topic.prefix": name,
@@ -92,10 +101,17 @@ it(`routine work ends no capture and spoils no copy (seed ${testSeed})`, {
     });
     await expect.poll(() => worker.offsets(name), patience).toMatchObject([{ lsn: expect.anything() }]);
   }
+  // In the second round, several kinds of work meet on each table.
+  const rounds = [1, 0.25].map((spread) => stepsOf(random, spread));
+  const busiest = shop.plainTables.filter((table) => rounds[1]!.some((step) => step.table === table));
+  const setting = { db, cluster, worker };
+  await using sum = await streamsSum(setting);
+  await using join = await streamsJoin(setting, busiest);
+  const readers = { "the sum": sum, "the join": join, "the file": await files(setting) };
   const flagged = new Set<string>();
 
   const expectFlow = async (n: number, after: string): Promise<void> => {
-    await db.sql(`UPDATE ${shop.untouched} SET quantity = ${n} WHERE id = 1`);
+    await db.sql(`UPDATE ${shop.untouched} SET quantity = ${n} WHERE id IN (1, 10)`);
     for (const name of Object.keys(connectors)) {
       const arrived = async () =>
         (await copyOf(cluster, `${name}.${shop.untouched}`)).find(({ id }) => id === 1);
@@ -106,17 +122,25 @@ it(`routine work ends no capture and spoils no copy (seed ${testSeed})`, {
     }
   };
 
-  /** Runs the command of one flag, or else returns what is still wrong. */
-  const remaining = async (name: keyof typeof connectors): Promise<string[]> => {
-    const { pattern, relations } = connectors[name];
+  /** Runs the command of one flag, and returns what that flag said. */
+  const followFlag = async (name: string): Promise<string[] | null> => {
     const flags = await worker.flags(name);
     for (const { id } of flags) flagged.add(id);
     // A table without a key has no copy, so only a person could correct its events.
     const flag = flags.find(({ id }) => !id.endsWith(shop.keyless));
-    if (flag !== undefined) {
-      await runRepair(worker, flag.repair);
-      return [`${flag.id} is raised: ${flag.problem}`];
-    }
+    if (flag === undefined) return null;
+    const command = flag.repair || (dismissed.test(flag.id) && flag.dismiss);
+    if (command) await runRepair(worker, command);
+    return [`${flag.id} is raised: ${flag.problem}`];
+  };
+
+  const expectRight = async (title: string, { sink, wrong }: Reader, work: string): Promise<void> => {
+    const left = async () => (await followFlag(sink ?? "rows")) ?? (await wrong());
+    await expect.poll(left, { ...patience, message: `${title}, after\n${work}` }).toEqual([]);
+  };
+
+  const differing = async (name: keyof typeof connectors): Promise<string[]> => {
+    const { pattern, relations } = connectors[name];
     const tables = await db.sql(`SELECT relnamespace::regnamespace || '.' || relname AS name FROM pg_class
       WHERE ${relations} AND relnamespace::regnamespace::text ~ '^(public|region)'`);
     const wrong: string[] = [];
@@ -130,9 +154,8 @@ it(`routine work ends no capture and spoils no copy (seed ${testSeed})`, {
   };
 
   let n = 2;
-  // In the second round, several kinds of work meet on each table.
-  for (const spread of [1, 0.25]) {
-    const steps = stepsOf(random, spread);
+  let message = "";
+  for (const steps of rounds) {
     {
       await using _application = runApplication(db, new SeededRandom(testSeed + n));
       for (const { name, work, table } of steps) {
@@ -140,14 +163,16 @@ it(`routine work ends no capture and spoils no copy (seed ${testSeed})`, {
         await expectFlow(n, `${name} on ${table}`);
       }
     }
-    const message = steps
+    message = steps
       .map(({ name, table }) => `${table}: ${name}`)
       .sort()
       .join("\n");
     for (const name of ["all", "roots"] as const) {
-      await expect.poll(() => remaining(name), { ...patience, message }).toEqual([]);
+      const remaining = async () => (await followFlag(name)) ?? (await differing(name));
+      await expect.poll(remaining, { ...patience, message }).toEqual([]);
     }
-    if (spread < 1) continue;
+    for (const [title, reader] of Object.entries(readers)) await expectRight(title, reader, message);
+    if (steps !== rounds[0]) continue;
     const harmless = { ...shop.harmlessWork, ...shop.harmlessPartitionWork };
     const spared = [
       shop.untouched,
@@ -158,6 +183,8 @@ it(`routine work ends no capture and spoils no copy (seed ${testSeed})`, {
       message,
     ).toEqual([]);
   }
+  await using copy = await server.createDatabase();
+  await expectRight("the late copy", await lateCopy(setting, copy), message);
   expect(flagged).toContain(`no-identity:${shop.keyless}`);
   const altered = await db.sql(
     `SELECT FROM pg_class WHERE oid = '${shop.keyless}'::regclass AND relreplident = 'f'`,

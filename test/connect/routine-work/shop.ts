@@ -8,6 +8,8 @@ const inRegions = (...names: string[]): string[] =>
 
 export const plainTables = inRegions("customers", "products", "prices", "orders");
 export const partitionedTables = inRegions("events");
+/** Rows are only ever inserted into these. */
+export const ledgers = inRegions("ledger");
 /** No routine work touches it. */
 export const untouched = "public.payments";
 /** It has no key, and the application updates it. */
@@ -16,27 +18,32 @@ export const keyless = "public.sessions";
 const columns = (table: string): string => `
   id int PRIMARY KEY DEFAULT nextval('public.ids'), quantity int NOT NULL DEFAULT 0,
   name varchar(20) DEFAULT 'new', amount numeric(8, 2) DEFAULT 1.5, term interval DEFAULT '2 hours',
-  state ${table}_state DEFAULT enum_first(NULL::${table}_state)`;
+  state ${table}_state DEFAULT enum_first(NULL::${table}_state),
+  zip int DEFAULT 10115, body text DEFAULT public.essay(random() < 0.3)`;
 const fill = (table: string, from: number, to: number): string =>
-  `INSERT INTO ${table} (id, quantity) SELECT n, n FROM generate_series(${from}, ${to}) n`;
+  `INSERT INTO ${table} (id, quantity, body)
+   SELECT n, n, public.essay(n % 10 = 0) FROM generate_series(${from}, ${to}) n`;
 const bare = (table: string): string => table.split(".")[1]!;
 const range = (from: number): string => `FOR VALUES FROM (${from}) TO (${from + 100})`;
 
 export async function createShop(db: TestDatabase): Promise<void> {
   const statements = [
     "CREATE SEQUENCE ids START 100000",
+    // A large essay is stored apart from its row, so an update of another column does not send it.
+    `CREATE FUNCTION essay(is_large bool) RETURNS text LANGUAGE sql AS
+     $$ SELECT string_agg(md5(random()::text), '') FROM generate_series(1, 1 + 80 * is_large::int) $$`,
     ...regions.map((region) => `CREATE SCHEMA ${region}`),
-    ...[...plainTables, ...partitionedTables, untouched].map(
+    ...[...plainTables, ...partitionedTables, ...ledgers, untouched].map(
       (table) => `CREATE TYPE ${table}_state AS ENUM ('open', 'closed')`,
     ),
-    ...[...plainTables, untouched].map((table) => `CREATE TABLE ${table} (${columns(table)})`),
+    ...[...plainTables, ...ledgers, untouched].map((table) => `CREATE TABLE ${table} (${columns(table)})`),
     ...partitionedTables.map(
       (table) => `CREATE TABLE ${table} (${columns(table)}) PARTITION BY RANGE (id);
         CREATE TABLE ${table}_old PARTITION OF ${table} ${range(0)};
         CREATE TABLE ${table}_unused PARTITION OF ${table} ${range(100)};
         CREATE TABLE ${table}_now PARTITION OF ${table} FOR VALUES FROM (100000) TO (2000000000)`,
     ),
-    ...[...plainTables, ...partitionedTables, untouched].map((table) => fill(table, 1, 30)),
+    ...[...plainTables, ...partitionedTables, ...ledgers, untouched].map((table) => fill(table, 1, 30)),
     `CREATE TABLE ${keyless} (id int DEFAULT nextval('ids'), quantity int DEFAULT 0)`,
   ];
   await db.sql(statements.join(";\n"));
@@ -44,8 +51,9 @@ export async function createShop(db: TestDatabase): Promise<void> {
 
 /** One statement of the application, which uses only columns that no migration removes. */
 export function applicationStatement(random: SeededRandom): string {
-  const tables = [...plainTables, ...partitionedTables, untouched, keyless];
+  const tables = [...plainTables, ...partitionedTables, ...ledgers, untouched, keyless];
   const table = tables[random.below(tables.length)]!;
+  if (ledgers.includes(table)) return `INSERT INTO ${table} (quantity) VALUES (1)`;
   // The oldest rows stay as they are, so that a copy cannot become right by chance.
   const recent = `id = (SELECT max(id) FROM ${table} WHERE id >= 100000)`;
   const kind = random.below(5);
@@ -75,6 +83,10 @@ export const harmlessWork: Readonly<Record<string, Work>> = {
   "widen a text": (table, n) => `ALTER TABLE ${table} ALTER name TYPE varchar(${100 + n})`,
   "widen a number": (table) => `ALTER TABLE ${table} ALTER amount TYPE numeric(20, 4)`,
   "convert a column": (table) => `ALTER TABLE ${table} ALTER name TYPE varchar(200) USING upper(name) || '!'`,
+  "turn a number into text": (table) => [
+    `ALTER TABLE ${table} ALTER zip TYPE text`,
+    `INSERT INTO ${table} (quantity, zip) VALUES (1, '01067')`,
+  ],
   "change a default": (table, n) => `ALTER TABLE ${table} ALTER amount SET DEFAULT ${n}`,
   "add an enum label": (table, n) => `ALTER TYPE ${table}_state ADD VALUE 'state${n}' BEFORE 'closed'`,
   "rename an enum label": (table, n) => `DO $$ BEGIN EXECUTE format(
@@ -121,6 +133,13 @@ export const flaggedWork: Readonly<Record<string, Work>> = {
     'ALTER TABLE ${table} ADD shop${n} int DEFAULT 7, DROP CONSTRAINT %I, ADD PRIMARY KEY (shop${n}, id)',
     (SELECT conname FROM pg_constraint WHERE conrelid = '${table}'::regclass AND contype = 'p')); END $$`,
 };
+
+/** Work that emits a table's rows again, and leaves their sum as it is. */
+export const ledgerWork: Readonly<Record<string, Work>> = Object.fromEntries(
+  Object.entries({ ...harmlessWork, ...flaggedWork }).filter(([name]) =>
+    /with a .*default|^rename|^convert|a number|change the key/.test(name),
+  ),
+);
 
 export const flaggedPartitionWork: Readonly<Record<string, Work>> = {
   "drop an old partition": (table) => `DROP TABLE IF EXISTS ${table}_old`,
