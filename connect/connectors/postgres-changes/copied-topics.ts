@@ -1,12 +1,19 @@
 // Finds the topics that hold a copy of one table, which may be compacted.
 import type { SourceRecord } from "../../connector.ts";
-import type { Capture } from "./capture.ts";
-import { originAt } from "./change-events.ts";
+import { type ChangeEvents, originAt } from "./change-events.ts";
+import type { ChangeOptions } from "./change-options.ts";
 import type { Row, TableFormat } from "./table-format.ts";
 import { fullName } from "./table-selection.ts";
 
+interface Tables {
+  readonly options: ChangeOptions;
+  readonly formats: ReadonlyMap<string, TableFormat>;
+  readonly events: ChangeEvents;
+  topicOfDeletes(format: TableFormat): string | null;
+}
+
 /** For `onNewTopic`. A topic is left alone if some of its records would lack a key, or stay on purpose. */
-export function deletesOfRows(capture: Capture): (record: SourceRecord, topic: string) => SourceRecord[] {
+export function deletesOfRows(capture: Tables): (record: SourceRecord, topic: string) => SourceRecord[] {
   const { options, formats, events } = capture;
   const routes = new WeakMap<TableFormat, string | null>();
   const routeOf = (format: TableFormat): string | null | undefined =>

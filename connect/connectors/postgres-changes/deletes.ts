@@ -51,9 +51,9 @@ export class Deletes implements AsyncDisposable {
       id: flagId("undeleted-rows", name),
       problem:
         `Consumers may keep rows that ${name} no longer has. The connector cannot find them all, because ` +
-        `${reason}. Delete them downstream. Or, once a copy has caught up, remove all the table's rows from ` +
-        `it and refill it with \`${flags.command("snapshot", name)}\`. Then dismiss this flag. If all its ` +
-        "consumers apply truncate events, add the table to accept.stale.rows.",
+        `${reason}. Delete them downstream. Or, once a copy has caught up, remove all the table's rows ` +
+        `from it and refill it with \`${flags.command("snapshot", name)}\`. Then dismiss this flag. If all ` +
+        "its consumers apply truncate events, add the table to accept.stale.rows.",
     });
     flags.clear(flagId("stale-rows", name));
   }
