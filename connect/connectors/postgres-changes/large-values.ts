@@ -135,7 +135,7 @@ export class LargeValues {
     const name = fullName(format.target);
     const isFlagged = this.#capture.flags.ids.has(flagId("missing-values", name));
     if (isFlagged && performance.now() < (this.#failedMs.get(name) ?? -pauseMs) + pauseMs) return;
-    if (!isFlagged) this.#refusedBytes.delete(name);
+    if (!isFlagged) for (const each of [this.#failedMs, this.#refusedBytes]) each.delete(name);
     const { oid } = first.message;
     const wanted: Wanted[] = [first];
     let { xid } = first;
@@ -221,7 +221,7 @@ export class LargeValues {
   #lost(name: string, event: SourceRecord, reason: string): SourceRecord {
     const problem =
       `Some events of ${name} have a placeholder instead of an unchanged TOAST value, because ${reason}. ` +
-      "An earlier event of the row has the value. REPLICA IDENTITY FULL prevents this for later changes.";
+      "Only an earlier event of the row can have the value. REPLICA IDENTITY FULL prevents this.";
     this.#capture.flags.raise({ id: flagId("lost-values", name), problem });
     return event;
   }
