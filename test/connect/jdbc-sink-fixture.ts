@@ -66,12 +66,17 @@ export class SinkFixture {
   }
 
   /** Opens the sink as an unprivileged user. By default no row waits for others.
-   * `onReject` runs while the sink waits for the dead letter. */
-  async open(options: Options = {}, onReject?: () => Promise<void>): Promise<OpenSink> {
+   * `onReject` runs while the sink waits for the dead letter. `flagged` are the flags of an earlier run. */
+  async open(
+    options: Options = {},
+    onReject?: () => Promise<void>,
+    flagged: string[] = [],
+  ): Promise<OpenSink> {
     const rejected: Record<number, string> = {};
     const warnings: string[] = [];
     const raised = new Map<string, Flag>();
     const flags = unstoredFlags((_problem, flag) => raised.set(flag.id, flag));
+    for (const id of flagged) flags.raise({ id, problem: "" });
     const writer = await jdbcSink.definition.open!({
       options: requireOptions(
         jdbcSink.options,

@@ -59,6 +59,18 @@ export function columnTypeOf(dialect: Dialect, declared: string): ColumnType {
     : postgresType(declared.replace(/\(.*\)/, ""), size, scale);
 }
 
+/** Within a family, a value keeps its meaning if it fits. Between families it is parsed or rewritten. */
+export function familyOf(column: { declared: string; type: ColumnType; collation?: string | null }): string {
+  const { declared, type, collation } = column;
+  if (type.kind === "array") return `${familyOf({ declared, type: type.items })}[]`;
+  if (type.kind === "dynamic") return type.affinity === "none" ? "text" : "number";
+  if (/^(uuid|char\(36\))(\[|$)/i.test(declared)) return "uuid";
+  // This is how MariaDB's catalog shows JSON.
+  if (declared === "longtext" && collation === "utf8mb4_bin") return "json";
+  if (["integer", "decimal", "float"].includes(type.kind)) return "number";
+  return type.kind === "date" ? "timestamp" : type.kind;
+}
+
 export function integerType(bits: number, isUnsigned = false): IntegerType {
   const count = 1n << BigInt(bits);
   const min = isUnsigned ? 0n : -count / 2n;
@@ -69,6 +81,7 @@ const postgresTypes = new Map<string, ColumnType>([
   ["boolean", { kind: "boolean" }],
   ["smallint", integerType(16)],
   ["integer", integerType(32)],
+  ["int", integerType(32)],
   ["bigint", integerType(64)],
   ["oid", integerType(32, true)],
   ["real", { kind: "float", bits: 32, scale: null }],
@@ -77,6 +90,8 @@ const postgresTypes = new Map<string, ColumnType>([
   ["json", { kind: "json" }],
   ["jsonb", { kind: "json" }],
   ["date", { kind: "date", digits: 0, isZoned: false }],
+  ["timetz", { kind: "time", digits: 6, isZoned: true }],
+  ["timestamptz", { kind: "timestamp", digits: 6, isZoned: true }],
   ["name", { kind: "text", bytesMax: 63 }],
   ['"char"', { kind: "text", bytesMax: 1 }],
 ]);

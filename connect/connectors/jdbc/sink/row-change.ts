@@ -64,8 +64,13 @@ function isChangeEvent({ value, valueSchema }: SinkRecord): boolean {
   return isObject(value.source) && ("after" in value || "before" in value || "tm".includes(value.op));
 }
 
-/** Whether the record is a change event or its row. A database has accepted its values. */
+/** Whether it is a delete of a key whose columns or types the source no longer has. */
+export const isFormerKey = ({ operation, record }: RowChange): boolean =>
+  operation === "delete" && record.headers.some(({ key }) => key === "__ottla.former.key");
+
+/** Whether the record is a change event, its row or its tombstone. A database has accepted its values. */
 export function isCaptured(record: SinkRecord): boolean {
+  if (record.value === null) return record.keySchema?.name?.endsWith(".Key") === true;
   return isChangeEvent(record) || record.valueSchema?.name?.endsWith(".Value") === true;
 }
 

@@ -5,10 +5,10 @@ import { DataError, orElse } from "../../../errors.ts";
 import type { Flag, Flags } from "../../../flags.ts";
 import type { Dialect } from "../jdbc-url.ts";
 import { tableText } from "../sql.ts";
-import type { ColumnType } from "./column-type.ts";
+import { type ColumnType, familyOf } from "./column-type.ts";
 import type { Encoding } from "./encode-time.ts";
 import { encodeValue, type Parameter } from "./encode-value.ts";
-import type { RowChange } from "./row-change.ts";
+import { isCaptured, isFormerKey, type RowChange } from "./row-change.ts";
 import type { SinkSettings } from "./sink-options.ts";
 import { TableProblem } from "./table-problem.ts";
 import type { TargetColumn, TargetTable } from "./target-table.ts";
@@ -36,6 +36,8 @@ export function unavailableText({ record }: RowChange, column: TargetColumn, tab
     `${columnText(column, table)}; REPLICA IDENTITY FULL on the source table prevents this for later changes`
   );
 }
+
+const padding = /^(-?0\d|[+\s])|\s$/;
 
 interface Cell {
   readonly table: TargetTable;
@@ -79,10 +81,7 @@ export class RowEncoder {
   /** Leaves out the deletes of a source's former key if the table has lost its columns too. */
   applicable(changes: readonly RowChange[]): RowChange[] {
     return changes.filter(
-      ({ operation, record, keys }) =>
-        operation !== "delete" ||
-        !record.headers.some(({ key }) => key === "__ottla.former.key") ||
-        keys.every((field) => this.columnOf(field) !== undefined),
+      (change) => !isFormerKey(change) || change.keys.every((field) => this.columnOf(field) !== undefined),
     );
   }
 
@@ -128,15 +127,25 @@ export class RowEncoder {
       set = [option, option === "time.units" ? [...units, pair].join() : likely];
     };
     const encoding = { dialect, zone, unit: unitOf(field, table.name.table), binaryText, onGuess };
+    const encodeAs = (type: ColumnType): Parameter => {
+      const encoded = encodeValue(data, type, encoding);
+      // This protects codes such as 007 if the sink has not seen the schema change.
+      const isPadded = typeof data.value === "string" && encoded !== data.value && padding.test(data.value);
+      if (!isPadded || familyOf({ declared: "", type }) !== "number" || !isCaptured(record)) return encoded;
+      throw new DataError(`the text ${quoted(data.value)} would become ${encoded}`);
+    };
     try {
       // MySQL can store the current time in place of null.
       const refusesNull = dialect === "mysql" && column.type.kind === "timestamp" && !column.isNullable;
       if (data.value === null && refusesNull) throw new DataError("it cannot be null");
-      const encoded = encodeValue(data, column.type, encoding);
+      const encoded = encodeAs(column.type);
       if (set === undefined) return encoded;
       const guess = set[0] === "time.units" ? "numbers as milliseconds" : "hexadecimal digits as base64";
-      const problem = `The sink reads ${guess} for ${columnText(column, table)}, which may be wrong.`;
-      flags.raise({ id: `guessed-value:${tableText(table.name)}.${column.name}`, problem, set });
+      const problem =
+        `The sink reads ${guess} for ${columnText(column, table)}, which may be wrong. ` +
+        `${set[0]} corrects later records; to write the earlier ones again, also reset the offsets.`;
+      const id = `guessed-value:${tableText(table.name)}.${column.name}`;
+      flags.raise({ id, problem, set, accepts: true });
       return encoded;
     } catch (error) {
       if (!(error instanceof DataError)) throw error;
@@ -144,8 +153,7 @@ export class RowEncoder {
         const message = `the values for ${columnText(column, table)} are ambiguous without ${set[0]}`;
         throw new TableProblem("unwritable", message, { record, column: column.name, set });
       }
-      const fits = (type: ColumnType): boolean =>
-        orElse(() => encodeValue(data, type, encoding), null) !== null;
+      const fits = (type: ColumnType): boolean => orElse(() => encodeAs(type), null) !== null;
       throw new Misfit({ table, column, data, fits }, error.message);
     }
   }

@@ -23,7 +23,7 @@ import {
 } from "./statements.ts";
 import { TableProblem } from "./table-problem.ts";
 import type { TargetColumn, TargetTable } from "./target-table.ts";
-import { alterStatement } from "./widen-column.ts";
+import { alterStatements } from "./widen-column.ts";
 
 const statementBytesMax = 16 * 2 ** 20;
 
@@ -177,7 +177,7 @@ export class RowWriter {
     const option = "unavailable.value.on.insert";
     const mode = this.#settings[option];
     const mayOmit = column.isNullable || column.hasDefault;
-    const set = [option, "omit"] as const;
+    const loss = { set: [option, "omit"], accepts: true } as const;
     if (!mayOmit || mode === "fail" || (mode === "auto" && operation === "upsert")) {
       const remedies = [
         ...(operation === "upsert" ? ["copy the row from the source"] : []),
@@ -185,14 +185,14 @@ export class RowWriter {
       ];
       const text = unavailableText(row.change, column, row.table);
       const message = `${text}. To continue, ${remedies.join(", or ")}`;
-      const problem = new TableProblem("unwritable", message, { record, ...(mayOmit && { set }) });
+      const problem = new TableProblem("unwritable", message, { record, ...(mayOmit && loss) });
       throw this.#ifNotDeleted(row, mode === "fail" ? new Error(message) : problem);
     }
     const problem =
       `New rows lack a value in ${columnText(column, row.table)}, because their records have only a ` +
       "placeholder. REPLICA IDENTITY FULL on the source table prevents this.";
     if (mode === "omit") this.#context.warn(problem);
-    else this.#context.flags.raise({ id: `omitted-value:${tableText(row.table.name)}`, problem, set });
+    else this.#context.flags.raise({ id: `omitted-value:${tableText(row.table.name)}`, problem, ...loss });
   }
 
   /** Throws for an error that would fail good rows too. */
@@ -239,7 +239,7 @@ export class RowWriter {
     );
     if (key !== undefined || column === undefined || !message.includes(column.name))
       return new TableProblem("unwritable", `${message}. Change the table to match its source`, { record });
-    const repair = await alterStatement(this.database, table, column, null);
+    const repair = (await alterStatements(this.database, table, column, null))?.join("; ");
     return new TableProblem("narrow-column", message, { record, column: column.name, repair });
   }
 

@@ -65,7 +65,10 @@ export const sinkOptions = {
   "topics.to.tables.mapping": list("Pairs of topic:table, which take precedence over table.name.format.", []),
   "allow.source.table": flag("Write even to the table that the records come from.", false),
   "auto.create": flag("Create a missing table.", false),
-  "auto.evolve": flag("Add a column for each new field, and widen one that a value does not fit.", false),
+  "auto.evolve": flag(
+    "Add columns for new fields, and widen those of changed types or larger values.",
+    false,
+  ),
   "fields.whitelist": list("Write only these value fields, in addition to the key fields.", []),
   "string.output.value.column.name": text(
     "The column for a value that has no fields, such as a string.",

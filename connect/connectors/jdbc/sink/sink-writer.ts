@@ -10,6 +10,7 @@ import { DataError, fullMessage, RetriableError } from "../../../errors.ts";
 import type { SinkRecord } from "../../../record.ts";
 import type { Database } from "../database.ts";
 import { databaseError } from "../open-database.ts";
+import { ChangedTypes } from "./changed-types.ts";
 import { HeldPartitions } from "./held-partitions.ts";
 import {
   type Blocked,
@@ -22,7 +23,7 @@ import {
   tableQueue,
 } from "./held-rows.ts";
 import { OffsetsTable } from "./offsets-table.ts";
-import { changeOf, type RowChange } from "./row-change.ts";
+import { changeOf, isFormerKey, type RowChange } from "./row-change.ts";
 import { Misfit, type Row, type RowEncoder } from "./row-encoder.ts";
 import { sqliteForeignKey } from "./row-faults.ts";
 import { RowWriter, type Sorting, withoutKey } from "./row-writer.ts";
@@ -43,6 +44,7 @@ export class JdbcSinkWriter implements SinkWriter {
   readonly #settings: SinkSettings;
   readonly #connect: () => Promise<Database>;
   readonly #offsets: OffsetsTable | null;
+  readonly #types: ChangedTypes;
   readonly #tables = new Map<string, { readonly encoder: RowEncoder; readonly expiresMs: number }>();
   /** A record that became a dead letter must not be written when its batch is retried. */
   readonly #rejected = new WeakSet<SinkRecord>();
@@ -68,6 +70,7 @@ export class JdbcSinkWriter implements SinkWriter {
     this.#context = context;
     this.#settings = settings;
     this.#connect = connect;
+    this.#types = new ChangedTypes(context, settings);
     this.#keepsOrder =
       settings["exactly.once"] || settings.mode === "insert" || !!settings["truncate.enabled"];
     this.#queueOf = this.#keepsOrder ? partitionOf : keyQueue;
@@ -310,9 +313,9 @@ export class JdbcSinkWriter implements SinkWriter {
     if (this.#settings[option].includes(topic))
       return this.#context.warn(`Records of ${topic} are skipped: ${message}.`);
     if (this.#context.skipsBadRecords) return await this.#reject(record, message);
-    const advice = "The repair skips such records, and the table is copied once its records have that key";
+    const advice = `Give the source table that key, and skip the earlier records with ${option}`;
     const set = [option, [...this.#settings[option], topic].join()] as const;
-    throw new TableProblem(kind, `${message}. ${advice}`, { record, set });
+    throw new TableProblem(kind, `${message}. ${advice}`, { record, set, accepts: true });
   }
 
   /** Encodes the changes of one table. Nothing is rejected because of an outdated description. */
@@ -323,7 +326,8 @@ export class JdbcSinkWriter implements SinkWriter {
     if (known !== undefined && performance.now() < known.expiresMs) {
       try {
         const { encoder } = known;
-        if (missingFields(encoder, changes).length === 0)
+        const isComplete = missingFields(encoder, changes).length === 0;
+        if (isComplete && !(await this.#types.follow(database, encoder, changes)))
           return encoder.applicable(changes).map((change) => encoder.encode(change, flags));
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
@@ -335,6 +339,8 @@ export class JdbcSinkWriter implements SinkWriter {
       throw new TableProblem(kind, fullMessage(error), { record, ...details });
     });
     if (encoder === null) return [];
+    this.#tables.delete(table);
+    if (await this.#types.follow(database, encoder, changes)) return await this.#rowsOf(database, changes);
     this.#tables.set(table, { encoder, expiresMs: performance.now() + descriptionMs });
     const rows: Row[] = [];
     for (const change of encoder.applicable(changes)) {
@@ -342,6 +348,8 @@ export class JdbcSinkWriter implements SinkWriter {
         if (!this.#rejected.has(change.record)) rows.push(encoder.encode(change, flags));
       } catch (error) {
         if (!(error instanceof DataError)) throw error;
+        // No row can have a key that its column cannot hold.
+        if (error instanceof Misfit && isFormerKey(change)) continue;
         if (
           error instanceof Misfit &&
           // With dead letters, a narrow column may be a deliberate filter.

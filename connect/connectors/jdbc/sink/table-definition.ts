@@ -88,7 +88,10 @@ function commonKind(values: readonly Data[]): Kind {
   const kinds = new Set(values.filter((data) => !isUntyped(data)).map(kindOf));
   if (kinds.size <= 1) return [...kinds][0] ?? "string";
   const chain = widenings.find((wider) => [...kinds].every((kind) => wider.includes(kind)));
-  const widest = chain?.findLast((kind) => kinds.has(kind)) ?? (kinds.has("json") ? "json" : "string");
+  // A JSON column would parse the strings of a field that is text by its schema.
+  const isDocument =
+    kinds.has("json") && values.every(({ schema }) => !schema || kindOfSchema(schema) === "json");
+  const widest = chain?.findLast((kind) => kinds.has(kind)) ?? (isDocument ? "json" : "string");
   if (!widest.startsWith("float")) return widest;
   return values.some(({ value }) => typeof value === "bigint") ? "decimal" : "float64";
 }
@@ -145,6 +148,9 @@ export function newColumns(
   return columns;
 }
 
+/** An index of MySQL holds 3072 bytes, and a character can take four. */
+export const keyLength = (columns: number): number => Math.min(255, Math.floor(768 / columns));
+
 /** `collation` is for MySQL's text keys. */
 export function createStatement(
   dialect: Dialect,
@@ -156,8 +162,7 @@ export function createStatement(
   checkName(dialect, "table", table.table);
   const columns = newColumns(dialect, settings, changes, () => true);
   const keys = [...new Set(changes[0]!.keys.map((field) => columnName(dialect, settings, field, columns)))];
-  // An index of MySQL holds 3072 bytes, and a character can take four.
-  const key = { length: Math.min(255, Math.floor(768 / keys.length)), collation };
+  const key = { length: keyLength(keys.length), collation };
   const parts = [...columns].map(([name, own]) => columnSql(dialect, name, own, keys.includes(name) && key));
   if (keys.length > 0) parts.push(`PRIMARY KEY (${keys.map((name) => quoteName(dialect, name)).join(", ")})`);
   return `CREATE TABLE ${quoteTable(dialect, table)} (${parts.join(", ")})`;
@@ -172,8 +177,11 @@ type MysqlKey = { readonly length: number; readonly collation: string } | false;
 
 function columnSql(dialect: Dialect, name: string, values: readonly Data[], key: MysqlKey): string {
   checkName(dialect, "column", name);
-  const type = dialect === "mysql" ? mysqlType(values, key) : portableType(dialect, values);
-  return `${quoteName(dialect, name)} ${type}`;
+  return `${quoteName(dialect, name)} ${sqlType(dialect, values, key)}`;
+}
+
+export function sqlType(dialect: Dialect, values: readonly Data[], key: MysqlKey = false): string {
+  return dialect === "mysql" ? mysqlType(values, key) : portableType(dialect, values);
 }
 
 function mysqlType(values: readonly Data[], key: MysqlKey): string {

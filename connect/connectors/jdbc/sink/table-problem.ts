@@ -2,9 +2,10 @@
 import type { Flag } from "../../../flags.ts";
 import type { SinkRecord } from "../../../record.ts";
 
-export const kinds = ["missing-table", "missing-column", "narrow-column", "privilege", "unwritable"] as const;
+const columnKinds = ["missing-column", "narrow-column", "changed-type"] as const;
+export const kinds = ["missing-table", ...columnKinds, "privilege", "unwritable"] as const;
 
-interface Details extends Pick<Flag, "set"> {
+interface Details extends Pick<Flag, "set" | "accepts"> {
   readonly record?: SinkRecord;
   readonly column?: string;
   /** True if the record does not have the key that the options ask for. */
@@ -26,9 +27,9 @@ export class TableProblem extends Error {
 
   /** The id names the topic, so that the flag is also cleared if the records get another table. */
   flag(topic: string, kind: string = this.kind): Flag {
-    const { column, repair, set } = this.details;
+    const { column, repair, set, accepts } = this.details;
     const id = [kind, topic, ...(column === undefined ? [] : [column])].join(":");
     const problem = `Records of ${topic} are held back: ${this.message}.`;
-    return { id, problem, ...(repair && { repair }), ...(set && { set }) };
+    return { id, problem, ...(repair && { repair }), ...(set && { set }), ...(accepts && { accepts }) };
   }
 }

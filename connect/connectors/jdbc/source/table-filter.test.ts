@@ -13,6 +13,7 @@ const table = (name: string, more: Partial<Table> = {}): Table => {
 const all = [
   table("public.orders"),
   table("public.cards"),
+  table("public.ottla_columns"),
   table("public.recent", { type: "VIEW" }),
   table("public.totals", { type: "MATERIALIZED VIEW" }),
   table("eu_1.items"),

@@ -74,6 +74,8 @@ export function selectTables(all: readonly Table[], options: SourceOptions): Sel
     if (options["table.blacklist"].some((name) => isNamed(table, name))) return false;
     if (excluded.some((matches) => matches(table)) || types?.includes(table.type) === false) return false;
     if (whitelist.some((name) => isNamed(table, name))) return true;
+    // jdbc-sink creates this table unasked.
+    if (table.table === "ottla_columns") return false;
     if (!table.isReadable || !(types ?? usualTypes).includes(table.type)) return false;
     return included.length > 0 ? included.some((matches) => matches(table)) : whitelist.length === 0;
   });

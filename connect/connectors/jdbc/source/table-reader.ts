@@ -213,9 +213,10 @@ export class TableReader {
     const id = `null-position:${plan.name}`;
     const option = "validate.non.null";
     const problem = `Rows of ${plan.name} whose id or timestamp is null or invalid are not read.`;
+    const flag = { id, problem, set: [option, "false"], accepts: true } as const;
     if (!(await first(plan.unpositioned()))) flags.clear(id);
     else if (options[option] === false) this.#context.warn(problem);
-    else (options[option] ? stop : flags.raise.bind(flags))({ id, problem, set: [option, "false"] });
+    else (options[option] ? stop : flags.raise.bind(flags))(flag);
     const initial = options["timestamp.initial"] ?? options["timestamp.initial.ms"] ?? 0;
     const usesClock = initial !== 0 || options["timestamp.delay.interval.ms"] > 0;
     const wrong = await first(plan.timeColumns.length === 0 ? null : plan.wrongUnit(usesClock));
