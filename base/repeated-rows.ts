@@ -19,7 +19,7 @@ export function isRepeatedRow(record: { readonly headers: readonly { readonly ke
   return record.headers.some(({ key }) => key === repeatedHeader);
 }
 
-/** A group that understands the mark says so with this field, in the JSON that it commits with its offsets. */
+/** A group that understands the mark has this field in the JSON that it commits with its offsets. */
 export const knowsRepeats = { repeats: 1 } as const;
 
 export const saysItKnowsRepeats = (metadata: string): boolean => /^\{(.*,)?"repeats":1[,}]/.test(metadata);

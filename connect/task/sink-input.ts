@@ -1,5 +1,6 @@
 // shell: the consumer of a sink task. It polls all the time and pauses its partitions when the backlog is
 // full, so that a rebalance never waits for a sink that is paused or retrying.
+import { knowsRepeats } from "../../base/repeated-rows.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { asError, type TopicPartition, topicPartitionKey } from "../../client/core.ts";
 import { AdminClient, ConsumerClient, WakeSignal } from "../../client/shells.ts";
@@ -13,10 +14,22 @@ import type { TaskDeps } from "./task.ts";
 /** The backlog ends with the fetched batch that exceeds one of these. */
 const backlogMax = { records: 5_000, bytes: 16 * 1024 * 1024 };
 const topicCheckMs = 1_500;
+/** After a shorter break, the sink does not ask what compaction may have removed. */
+const absenceMinMs = 3_600_000;
 
 /** Committed with an offset that held records keep back: how far the task has read, or `held:full`. */
 export const heldNote = ({ isFull, finished }: OwnedPartition): string =>
   `held:${isFull ? "full" : finished}`;
+
+/** Committed if the sink has no note of its own. */
+export const defaultNote = ({ readMs }: OwnedPartition): string =>
+  JSON.stringify({ ...knowsRepeats, readMs });
+
+/** Returns null for any other note. */
+export function readMsOf(note: string): number | null {
+  const time = /^\{"repeats":1,"readMs":(\d+)\}$/.exec(note)?.[1];
+  return time === undefined ? null : Number(time);
+}
 
 /** One assignment of a partition. If it is revoked and assigned again, it gets a new object. */
 export interface OwnedPartition extends TopicPartition {
@@ -34,6 +47,8 @@ export interface OwnedPartition extends TopicPartition {
   failedAt: number;
   committed: number;
   note: string;
+  /** When the group last delivered records of the partition, as far as that is known. */
+  readMs: number;
 }
 
 export interface InputBatch {
@@ -119,7 +134,7 @@ export class SinkInput {
       `${log.start}. Unless the topic was recreated, that repeats records.`;
     if (at.offset <= log.end) {
       const isNew = owner.committed < 0 && owner.delivered <= 0;
-      if (isNew || from >= log.start || (await this.#isOnlyCompacted(at.topic))) return true;
+      if (isNew || from >= log.start || (await this.#compactionLagMs(at.topic)) !== null) return true;
       kind = "deleted-unread";
       problem =
         `Offsets ${from} to ${log.start - 1} of ${name} were deleted unread. The destination lacks their ` +
@@ -131,12 +146,34 @@ export class SinkInput {
     return true;
   }
 
-  async #isOnlyCompacted(name: string): Promise<boolean> {
+  /** Call it before delivering a batch. A compaction lag promises every record to those who read in time. */
+  async checkAbsence({ owner, records: [first] }: InputBatch): Promise<void> {
+    if (first === undefined) return;
+    const { env, flags } = this.#deps.task;
+    const nowMs = env.clock.wallMs();
+    const sinceMs = first.offset > owner.delivered ? owner.readMs : Math.max(owner.readMs, first.timestamp);
+    const lagMs =
+      owner.delivered >= 0 && nowMs - sinceMs > absenceMinMs && (await this.#compactionLagMs(owner.topic));
+    if (lagMs && nowMs - sinceMs > lagMs) {
+      const problem =
+        `The sink left records of ${owner.topic} unread for longer than its min.compaction.lag.ms. The ` +
+        "destination may lack changes and deletes that compaction has removed. To correct a copy, empty " +
+        "it and reset the sink's offsets.";
+      flags.raise({ id: `deleted-unread:${owner.topic}`, problem });
+    }
+    owner.readMs = nowMs;
+  }
+
+  /** Resolves with null unless the topic is known to be only compacted. */
+  async #compactionLagMs(name: string): Promise<number | null> {
     const [found] = await this.#admin.describeConfigs([{ type: "topic", name }]).catch((error: unknown) => {
       if (isTransient(error)) throw error;
       return [];
     });
-    return found?.configs.find(({ name }) => name === "cleanup.policy")?.value === "compact";
+    const settings = new Map(found?.configs.map((setting) => [setting.name, setting.value]));
+    return settings.get("cleanup.policy") === "compact"
+      ? Number(settings.get("min.compaction.lag.ms"))
+      : null;
   }
 
   get partitions(): OwnedPartition[] {
@@ -218,6 +255,7 @@ export class SinkInput {
         failedAt: Number.POSITIVE_INFINITY,
         committed: -1,
         note: "",
+        readMs: this.#deps.task.env.clock.wallMs(),
       });
     }
     this.consumer.pause(partitions);

@@ -2,7 +2,6 @@
 // once they are stored. Calls to the connector are serialised, and rebalances run between calls.
 
 import { DecodingBudget } from "../../base/decoding-budget.ts";
-import { knowsRepeats } from "../../base/repeated-rows.ts";
 import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
 import { asError, hasClientCode, type OffsetCommit } from "../../client/core.ts";
 import type { Sink, SinkContext, SinkWriter } from "../connector.ts";
@@ -15,7 +14,14 @@ import { PauseGate } from "./pause-gate.ts";
 import { type ReadBytes, RecordPath } from "./record-path.ts";
 import { skipsRepeat } from "./repeated-rows.ts";
 import { SchemaWaits } from "./schema-waits.ts";
-import { heldNote, type InputBatch, type OwnedPartition, SinkInput } from "./sink-input.ts";
+import {
+  defaultNote,
+  heldNote,
+  type InputBatch,
+  type OwnedPartition,
+  readMsOf,
+  SinkInput,
+} from "./sink-input.ts";
 import { StageError } from "./stage-error.ts";
 import { Stalls, stallDelayMs } from "./stalls.ts";
 import type { RunningTask, TaskDeps } from "./task.ts";
@@ -26,8 +32,6 @@ const tickMs = 1_000;
 const slowCallMs = 30_000;
 /** The share of the stop timeout that a running call gets before the connector's signal is aborted. */
 const graceShare = 0.6;
-/** Committed in place of an empty note. */
-const defaultNote = JSON.stringify(knowsRepeats);
 
 export class SinkTask implements RunningTask {
   readonly ended: Promise<void>;
@@ -207,7 +211,7 @@ export class SinkTask implements RunningTask {
       skipsBadRecords: this.#task.settings.toleratesErrors,
       noteOf: (topic, partition) => {
         const note = this.#input.find({ topic, partition })?.note ?? "";
-        return note === defaultNote ? "" : note;
+        return readMsOf(note) === null ? note : "";
       },
       commit: () => this.#commit(this.#input.partitions),
       feeds: this.#task.loadFeeds,
@@ -230,6 +234,7 @@ export class SinkTask implements RunningTask {
       const { topic, partition } = owner;
       owner.committed = found[index]?.offset ?? -1;
       owner.note = found[index]?.metadata ?? "";
+      owner.readMs = readMsOf(owner.note) ?? owner.readMs;
       await this.#call(`find where to resume ${topic}-${partition}`, async () => {
         if (!owner.isOwned) return;
         owner.isAnnounced = true;
@@ -274,6 +279,7 @@ export class SinkTask implements RunningTask {
     this.#batches = batches;
     let records = await this.#convert(batches);
     await this.#call("write to the sink", async () => {
+      for (const batch of this.#batches) await this.#input.checkAbsence(batch);
       if (this.#batches.some(({ owner }) => !owner.isOwned)) {
         this.#batches = this.#batches.filter(({ owner }) => owner.isOwned);
         const kept = new Set(this.#batches.map(({ owner }) => owner));
@@ -404,7 +410,9 @@ export class SinkTask implements RunningTask {
       if (!owner.isOwned || owner.delivered < 0) continue;
       const offset = this.#storedOffset(owner);
       const isHeld = this.#writer?.isFull !== undefined && offset < owner.finished && this.#failure === null;
-      const metadata = isHeld ? heldNote(owner) : this.#writer?.note?.(topic, partition) || defaultNote;
+      const metadata = isHeld
+        ? heldNote(owner)
+        : this.#writer?.note?.(topic, partition) || defaultNote(owner);
       const isNew = offset !== owner.committed || metadata !== owner.note;
       if (offset >= 0 && isNew) due.set(owner, { topic, partition, offset, metadata });
     }

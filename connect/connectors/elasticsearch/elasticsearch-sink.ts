@@ -4,8 +4,10 @@
 // task has taken over the partition, or the offsets have restarted (a replay, a recreated topic, a key
 // that moved to another partition). Only the partition's owner can commit, so a commit tells the two apart.
 // The owner then writes the document under the version that it already has.
+
 import { createHash, randomUUID } from "node:crypto";
 import { quoted } from "../../../base/quoted.ts";
+import { knowsRepeats } from "../../../base/repeated-rows.ts";
 import { basicAuthorization } from "../../../base/text.ts";
 import { type Problems, type Sink, type SinkContext, type SinkWriter, sink } from "../../connector.ts";
 import { ConfigError, DataError, fullMessage, orElse, retriable } from "../../errors.ts";
@@ -22,6 +24,7 @@ import {
   operationOf,
   outcomeOf,
   withRemovals,
+  ignoresKey,
 } from "./bulk.ts";
 import { dataStreamOf } from "./data-streams.ts";
 import { type ElasticsearchOptions, elasticsearchOptions } from "./options.ts";
@@ -276,7 +279,7 @@ class ElasticsearchWriter implements SinkWriter {
 
   async #confirmOwnership(operations: readonly Operation[]): Promise<void> {
     const { commit, noteOf } = this.#context;
-    this.#token = randomUUID();
+    this.#token = JSON.stringify({ ...knowsRepeats, token: randomUUID() });
     await commit();
     if (operations.every(({ record: { origin } }) => noteOf(origin.topic, origin.partition) === this.#token))
       return;
@@ -315,6 +318,7 @@ export const elasticsearchSink: Sink = sink({
   name: "elasticsearch-sink",
   help: "Writes records as documents to Elasticsearch or OpenSearch.",
   options: elasticsearchOptions,
+  absorbsRepeat: (record, options) => !ignoresKey(record, options) || undefined,
   async check({ options, signal }): Promise<Problems> {
     try {
       dataStreamOf(options);

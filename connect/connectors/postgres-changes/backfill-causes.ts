@@ -62,9 +62,9 @@ export async function mayRepeatUnasked(
   if (risk === null) warn(`${problem}, so its rows are emitted again.`);
   else {
     const text =
-      `${problem}, so consumers may still have the earlier values. Its rows were not emitted again, because ` +
-      `${risk}. Before you run the repair, make sure that every reader that counts or acts on records skips ` +
-      "those with the header __ottla.repeated.";
+      `${problem}, so consumers may still have the earlier values. Its rows were not emitted again, ` +
+      `because ${risk}. Before you run the repair, make sure that every reader that counts or acts on ` +
+      "records skips those with the header __ottla.repeated.";
     flags.raise(backfillFlag(flags, fullName(repeat.format.target), false, text));
   }
   return risk === null;
