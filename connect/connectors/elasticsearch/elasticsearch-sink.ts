@@ -24,7 +24,6 @@ import {
   operationOf,
   outcomeOf,
   withRemovals,
-  ignoresKey,
 } from "./bulk.ts";
 import { dataStreamOf } from "./data-streams.ts";
 import { type ElasticsearchOptions, elasticsearchOptions } from "./options.ts";
