@@ -43,10 +43,8 @@ export function changeOf(record: SinkRecord, settings: SinkSettings): RowChange 
   // A tombstone follows a delete event, which has named the table.
   if (deletes && !needsSource) return deleteOf(record, table, settings);
   if (unwraps) return deletes ? { operation: "skip" } : skippedDelete;
-  throw new DataError(
-    `the value is null; set ${keyedCopy.join(", ")} to delete its row, or drop tombstones with a ` +
-      "Filter transform",
-  );
+  const deleting = record.key === null ? "" : `set ${keyedCopy.join(", ")} to delete its row, or `;
+  throw new DataError(`the value is null; ${deleting}drop tombstones with a Filter transform`);
 }
 
 const keyedCopy = ["delete.enabled=true", "pk.mode=record_key", "insert.mode=upsert"];
