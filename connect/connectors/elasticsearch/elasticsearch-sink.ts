@@ -24,8 +24,8 @@ import {
   operationOf,
   outcomeOf,
   withRemovals,
+} from "./bulk.ts";
 import { dataStreamOf } from "./data-streams.ts";
-
 import { type ElasticsearchOptions, elasticsearchOptions } from "./options.ts";
 
 const checkTimeoutMs = 5_000;
