@@ -69,11 +69,13 @@ export async function requestBackfill(
   }
   if (capture.server.isStandby) throw new ConfigError("a backfill needs the primary server, not a standby");
   const survey = await capture.survey();
-  const targets = await capture.targets(survey);
+  const targets = await capture.targets(survey, (table) => [fullName(table), table.name].includes(name));
   const exact = targets.filter(({ table }) => fullName(table) === name);
   const found = exact.length > 0 ? exact : targets.filter(({ table }) => table.name === name);
   if (found.length !== 1) {
-    const names = (found.length > 0 ? found : targets).map(({ table }) => fullName(table));
+    const tables =
+      found.length > 0 ? found.map(({ table }) => table) : survey.captured.map((it) => it.target);
+    const names = [...new Set(tables.map(fullName))];
     const problem = found.length > 0 ? "matches several tables" : "is not a captured table";
     throw new ConfigError(`${name} ${problem}; name one of ${names.slice(0, 20).join(", ")}`);
   }
@@ -274,7 +276,7 @@ export class Backfill implements AsyncDisposable {
     const capture = this.#capture;
     const survey = await capture.surveyIfUnlocked();
     if (survey === null) return null;
-    const target = (await capture.targets(survey)).find(({ table }) => table.oid === this.#queue[0]);
+    const [target] = await capture.targets(survey, ({ oid }) => oid === this.#queue[0]);
     if (target === undefined) {
       capture.warn(`A backfill was cancelled, because its table (OID ${this.#queue[0]}) is not captured.`);
       this.#cancel();

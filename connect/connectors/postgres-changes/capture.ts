@@ -216,7 +216,11 @@ export class Capture {
   }
 
   /** In order of their OIDs. Throws ConfigError if a mask cannot be applied. */
-  async targets({ tables, publication, captured }: Survey): Promise<Target[]> {
+  async targets(
+    { tables, publication, ...survey }: Survey,
+    only?: (target: Table) => boolean,
+  ): Promise<Target[]> {
+    const captured = survey.captured.filter(({ target }) => only?.(target) ?? true);
     const groups = [...Map.groupBy(captured, ({ target }) => target)].sort(([a], [b]) => a.oid - b.oid);
     await this.#define(groups.map(([table]) => table));
     if (this.protectedColumns.isUsed) {
@@ -242,7 +246,7 @@ export class Capture {
       const source = { relation, target: table, lineage, details: definition, protectedAs };
       return [{ table, members, definition, relation, format: this.#format(context, source) }];
     });
-    this.#warnAbout(targets, tables);
+    if (only === undefined) this.#warnAbout(targets, tables);
     return targets;
   }
 

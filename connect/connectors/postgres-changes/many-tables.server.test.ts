@@ -26,7 +26,10 @@ it("releases WAL, and remembers its tables", { ...skipWhen(missingPostgres), tim
     "heartbeat.interval.ms": 1_000,
     "backfill.auto.max.rows": 0,
   });
+  // The lock stands for a catalog that takes longer to read than validation may.
+  await sql("BEGIN; LOCK pg_attrdef");
   await worker.put("many", { ...config, "connector.class": "postgres-changes" });
+  await sql("COMMIT");
   /** Resolves with the size of the offsets topic once the slot has passed an insert. */
   const insert = async (table: string): Promise<number> => {
     const [row] = await sql(`INSERT INTO ${table} VALUES (2) RETURNING pg_current_wal_insert_lsn() AS lsn`);

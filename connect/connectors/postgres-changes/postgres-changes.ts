@@ -151,14 +151,15 @@ async function checkTables(capture: Capture): Promise<Problems> {
 }
 
 async function check(context: SessionContext): Promise<Problems> {
+  // Validation has a timeout, which a large catalog must not run into. The task reads the catalog again.
+  const overdue = pause(catalogCheckMs, context.signal);
   await using session = await Session.open(context, "sql");
   const capture = await Capture.open(session, context);
   if (context.options["snapshot.mode"] !== "initial_only") {
     requireLogicalWal(capture);
     await using _replication = await Session.open(context, "replication");
   }
-  // Validation has a timeout, which a large catalog must not run into. The task reads the catalog again.
-  return await Promise.race([checkTables(capture), pause(catalogCheckMs, context.signal).then(() => ({}))]);
+  return await Promise.race([checkTables(capture), overdue.then(() => ({}))]);
 }
 
 export const postgresChanges: Source = source({
