@@ -126,12 +126,12 @@ describe("elasticsearch-sink", skipWhen(missingOpensearch), () => {
   });
 
   it("by default keeps the document if a tombstone can be skipped as a bad record", async () => {
-    const records = [{ n: 1 }, null].map((value) => ({ topic: "kept", key: "a", value }));
+    const records = [{ n: 1 }, null].map((value) => ({ topic: "spared", key: "a", value }));
     const { rejected } = await tryOut(elasticsearchSink, {
       options: { "connection.url": server.url },
       records,
     });
-    expect([rejected.length, await documents("kept")]).toEqual([1, { a: { n: 1 } }]);
+    expect([rejected.length, await documents("spared")]).toEqual([1, { a: { n: 1 } }]);
   });
 
   it("appends each record to a data stream once, with its time", async () => {
