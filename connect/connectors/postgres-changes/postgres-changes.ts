@@ -3,7 +3,7 @@
 // A new connector creates a slot, reads the tables in the slot's own snapshot, and then streams from the
 // slot, so that every row appears exactly once in one or the other. Only stored offsets are confirmed to the
 // slot, which is checked against the stored offset at every start.
-import { pause } from "../../../base/real/pause.ts";
+import { setTimeout as delay } from "node:timers/promises";
 import {
   type Problems,
   type Source,
@@ -152,14 +152,14 @@ async function checkTables(capture: Capture): Promise<Problems> {
 
 async function check(context: SessionContext): Promise<Problems> {
   // Validation has a timeout, which a large catalog must not run into. The task reads the catalog again.
-  const overdue = pause(catalogCheckMs, context.signal);
+  const overdue = delay(catalogCheckMs, {}, { ref: false });
   await using session = await Session.open(context, "sql");
   const capture = await Capture.open(session, context);
   if (context.options["snapshot.mode"] !== "initial_only") {
     requireLogicalWal(capture);
     await using _replication = await Session.open(context, "replication");
   }
-  return await Promise.race([checkTables(capture), overdue.then(() => ({}))]);
+  return await Promise.race([checkTables(capture), overdue]);
 }
 
 export const postgresChanges: Source = source({
