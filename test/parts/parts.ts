@@ -234,8 +234,15 @@ export const parts: readonly Part[] = [
     covers: ["connect/", "test/connect/"],
   },
   {
+    name: "pairs",
+    about: "every source with every sink, and a SQL copy of a column that changes from any type to any other",
+    files: ["test/connect/every-pair/*.test.ts", "test/connect/type-pairs.test.ts"],
+    needs: ["databases", "servers"],
+    covers: ["connect/connectors/", "test/connect/every-pair/"],
+  },
+  {
     name: "routine-work",
-    about: "generated migrations and maintenance under load, after which each copy must equal its table",
+    about: "generated migrations and maintenance under load, after which each reader must agree with SQL",
     files: ["test/connect/routine-work/*.test.ts"],
     needs: ["databases"],
     covers: ["connect/connectors/postgres-changes/", "connect/task/"],

@@ -69,11 +69,15 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "postgres",
-    parts: ["routine-work", "postgres-18", "moving"],
+    parts: ["postgres-18", "moving"],
   },
   {
     name: "operations",
     parts: ["growing", "kubernetes", "monitoring", "release-script"],
+  },
+  {
+    name: "readers",
+    parts: ["pairs", "routine-work"],
   },
   {
     name: "lifetime",

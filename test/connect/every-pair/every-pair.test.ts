@@ -1,25 +1,19 @@
 // test: every built-in source feeds every built-in sink with their defaults. A pair either works, or its
 // first error or flag names the remedy. test/connect/type-matrix has the unusual types and values.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { contentOf } from "../../test/connect/every-pair/contents.ts";
-import { type Destination, sinks } from "../../test/connect/every-pair/sinks.ts";
-import {
-  type Feed,
-  recordCount,
-  sources,
-  untilWritten,
-  type World,
-} from "../../test/connect/every-pair/sources.ts";
-import { runRepair } from "../../test/connect/routine-work/copies.ts";
-import { missingHdfs, startHdfs } from "../../test/connect/servers/hdfs.ts";
-import { missingOpensearch, startOpensearch } from "../../test/connect/servers/opensearch.ts";
-import { missingPostgres, startPostgres } from "../../test/connect/servers/postgres.ts";
-import { missingS3, startS3 } from "../../test/connect/servers/s3.ts";
-import { TestWorker } from "../../test/connect/test-worker.ts";
-import { skipWhen } from "../../test/parts/missing.ts";
-import { suiteFolder } from "../../test/support/folders.ts";
-import { Cluster } from "../../testing/index.ts";
-import { knownConnectors } from "./known-connectors.ts";
+import { knownConnectors } from "../../../connect/connectors/known-connectors.ts";
+import { Cluster } from "../../../testing/index.ts";
+import { skipWhen } from "../../parts/missing.ts";
+import { suiteFolder } from "../../support/folders.ts";
+import { runRepair } from "../routine-work/copies.ts";
+import { missingHdfs, startHdfs } from "../servers/hdfs.ts";
+import { missingOpensearch, startOpensearch } from "../servers/opensearch.ts";
+import { missingPostgres, startPostgres } from "../servers/postgres.ts";
+import { missingS3, startS3 } from "../servers/s3.ts";
+import { TestWorker } from "../test-worker.ts";
+import { contentOf } from "./contents.ts";
+import { type Destination, sinks } from "./sinks.ts";
+import { type Feed, recordCount, sources, untilWritten, type World } from "./sources.ts";
 
 const folder = suiteFolder();
 const stack = new AsyncDisposableStack();

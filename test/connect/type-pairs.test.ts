@@ -1,14 +1,14 @@
 // test: each pair of types goes through ALTER COLUMN and postgres-changes into a copy. The copy must end
 // equal to its source, by itself or after the commands that flags name.
 import { describe, expect, it } from "vitest";
-import { useServer } from "../../../../test/connect/jdbc-databases.ts";
-import { runRepair } from "../../../../test/connect/routine-work/copies.ts";
-import { password, type TestDatabase } from "../../../../test/connect/servers/database-server.ts";
-import { type DatabaseKind, databaseKinds } from "../../../../test/connect/servers/databases.ts";
-import { missingPostgres, startPostgres } from "../../../../test/connect/servers/postgres.ts";
-import { TestWorker } from "../../../../test/connect/test-worker.ts";
-import { skipWhen } from "../../../../test/parts/missing.ts";
-import { Cluster } from "../../../../testing/index.ts";
+import { Cluster } from "../../testing/index.ts";
+import { skipWhen } from "../parts/missing.ts";
+import { useServer } from "./jdbc-databases.ts";
+import { runRepair } from "./routine-work/copies.ts";
+import { password, type TestDatabase } from "./servers/database-server.ts";
+import { type DatabaseKind, databaseKinds } from "./servers/databases.ts";
+import { missingPostgres, startPostgres } from "./servers/postgres.ts";
+import { TestWorker } from "./test-worker.ts";
 
 const uuid = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11";
 const patience = { timeout: 150_000, interval: 500 };
