@@ -171,6 +171,8 @@ export class TableSelection {
   }
 
   isExcluded(table: TableName): boolean {
+    // jdbc-sink creates this table unasked.
+    if (table.name === "ottla_columns" && this.included.isEmpty) return true;
     return this.#excluded.matches(fullName(table)) || this.#excludedSchemas.matches(table.schema);
   }
 
