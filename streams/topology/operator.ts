@@ -216,8 +216,8 @@ export interface SourceSpec {
   readonly carriesUpdates?: boolean;
   /** See `SourceOptions`. */
   readonly repeatedRows?: "keep" | "skip";
-  /** True if repeated rows reach an output topic by default, whose readers may not understand their mark. */
-  exportsRepeats?: boolean;
+  /** True if, by default, repeated rows reach an output topic, or are counted as a table's updates. */
+  mayCountRepeats?: boolean;
 }
 
 /**

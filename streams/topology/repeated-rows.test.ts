@@ -103,3 +103,50 @@ it("a table applies a repeated row, and so do its aggregations", () => {
   driver.pipe(rows, { key: "a", value: 10, headers: mark });
   expect(driver.read(output).map(({ value }) => value)).toEqual([1, 10]);
 });
+
+it.each<[string, boolean, (app: StreamsDefinition) => unknown]>([
+  ["a total", false, (app) => app.stream(rows).groupByKey().count("n").toStream().to(output)],
+  ["a stream that it writes", true, (app) => app.stream(rows).to(output)],
+  [
+    "a stream that it skips and writes",
+    false,
+    (app) => app.stream(rows, { repeatedRows: "skip" }).to(output),
+  ],
+  ["a table that it writes", false, (app) => app.table(rows).toStream().to(output)],
+  [
+    "a table's total",
+    false,
+    (app) =>
+      app
+        .table(rows)
+        .groupBy("all", () => "all")
+        .count("n"),
+  ],
+  [
+    "a total of updates",
+    true,
+    (app) =>
+      app
+        .table(rows)
+        .toStream()
+        .groupBy("all", () => "all")
+        .count("n"),
+  ],
+  [
+    "a total of joined updates",
+    true,
+    (app) =>
+      app
+        .stream(rows)
+        .toTable("t")
+        .join(app.table(others), { name: "j", foreignKey: String, join: Number })
+        .toStream()
+        .groupByKey()
+        .count("n"),
+  ],
+])("with %s, an application may count a repeated row: %s", (_case, mayCount, define) => {
+  const app = new StreamsDefinition("test");
+  define(app);
+  const sources = app.graph.topology.subTopologies().flatMap((each) => each.sources);
+  expect(sources.find(({ topics }) => topics[0] === rows.name)!.mayCountRepeats).toBe(mayCount);
+});

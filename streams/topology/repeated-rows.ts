@@ -11,7 +11,22 @@ const passesOn = ({ kind, stores, table }: Operator): boolean =>
   kind !== "table" &&
   stores.every((store) => table !== null && store.kind !== "records");
 
-/** Fills in `skipsRepeatsOf` of the operators, and `exportsRepeats` of the sources. Throws StreamsError. */
+/** Whether a table's updates, which have no mark, become a stream that something aggregates or joins. */
+function countsUpdates(source: Operator, followers: ReadonlyMap<Operator, readonly Operator[]>): boolean {
+  const reached = { rows: new Set<Operator>(), table: new Set<Operator>(), updates: new Set<Operator>() };
+  const visit = (operator: Operator, given: keyof typeof reached): boolean => {
+    const { kind } = operator;
+    if (reached[given].has(operator)) return false;
+    reached[given].add(operator);
+    const isEnd = given === "table" ? kind === "groupBy" : kind !== "table" && !passesOn(operator);
+    if (isEnd) return given === "updates";
+    const emitted = kind === "table" ? "table" : kind === "toStream" ? "updates" : given;
+    return followers.get(operator)!.some((next) => visit(next, emitted));
+  };
+  return visit(source, "rows");
+}
+
+/** Fills in `skipsRepeatsOf` of the operators, and `mayCountRepeats` of the sources. Throws StreamsError. */
 export function routeRepeatedRows(operators: readonly Operator[]): void {
   const followers = new Map<Operator, Operator[]>(operators.map((operator) => [operator, []]));
   /** The kinds of the operators that want the rows, from each operator on. */
@@ -32,9 +47,10 @@ export function routeRepeatedRows(operators: readonly Operator[]): void {
     const { source, label } = operator;
     const next = followers.get(operator)!;
     const skipsAll = source?.repeatedRows === "skip";
-    if (source !== null && !source.isInternal && !source.isTable) {
-      (source.repeatedRows === "keep" ? kept : reached).add(operator);
-      source.exportsRepeats = source.repeatedRows === undefined && ends.get(operator)!.has("to");
+    if (source !== null && !source.isInternal) {
+      if (!source.isTable) (source.repeatedRows === "keep" ? kept : reached).add(operator);
+      const mayCount = ends.get(operator)!.has("to") || countsUpdates(operator, followers);
+      source.mayCountRepeats = source.repeatedRows === undefined && mayCount;
     }
     if (kept.has(operator)) for (const each of next.filter(passesOn)) kept.add(each);
     for (const each of reached.has(operator) ? next : []) {

@@ -140,7 +140,7 @@ export class CommitRound {
         const ends: ChangelogEnds = Object.fromEntries(
           stores.map((store) => [store.changelogId, Math.max(store.offset, written.get(store) ?? -1)]),
         );
-        const handlesRepeats = !source.isInternal && source.exportsRepeats !== true;
+        const handlesRepeats = !source.isInternal && source.mayCountRepeats !== true;
         const metadata = withOffset(
           encodeMetadata(times, ends, onEndsOmitted),
           offset.offset,
