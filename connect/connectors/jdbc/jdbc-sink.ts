@@ -54,7 +54,8 @@ export const jdbcSink: Sink = sink({
   options: table,
   restoresTypes: true,
   absorbsRepeat: (_record, options) =>
-    ["upsert", "update"].includes(options["insert.mode"]) ||
+    (["upsert", "update"].includes(options["insert.mode"]) &&
+      ![options["pk.mode"], options["primary.key.mode"]].includes("kafka")) ||
     (options["unwrap.change.events"] ? false : undefined),
   async check({ options }): Promise<Problems> {
     try {

@@ -5,7 +5,7 @@ import { databaseKinds } from "../../../../test/connect/servers/databases.ts";
 import { struct } from "../../../../test/connect/struct.ts";
 import { skipWhen } from "../../../../test/parts/missing.ts";
 import { debezium } from "../../../data/logical-types.ts";
-import type { Schema } from "../../../data/schema.ts";
+import { Decimal, decimalName, type Schema } from "../../../data/schema.ts";
 import type { SinkRecord } from "../../../record.ts";
 
 const copying = { "insert.mode": "upsert", "pk.mode": "record_key", "delete.enabled": true };
@@ -51,6 +51,19 @@ async function create(sink: SinkFixture, columns: string): Promise<void> {
 const byN = "SELECT id, n FROM t ORDER BY n";
 
 function everywhere(sink: SinkFixture): void {
+  it("keeps a decimal column for as long as text is only another spelling of its values", async () => {
+    await sink.write(evolving, [
+      row(1, {
+        n: [new Decimal(1025n, 2), { type: "bytes", name: decimalName, parameters: { scale: "2" } }],
+      }),
+    ]);
+    await sink.write(evolving, [row(2, { n: "9.50" })]);
+    const ids = async () => (await sink.db.sql(byN)).map(({ id }) => Number(id));
+    if (sink.kind.dialect !== "sqlite") expect(await ids()).toEqual([2, 1]);
+    await sink.write(evolving, [row(3, { n: "8.00" }), row(4, { n: "7.5" })]);
+    expect(await sink.db.sql("SELECT n FROM t WHERE id = 4")).toEqual([{ n: "7.5" }]);
+  });
+
   it("follows a change that it was stopped for, although every value fits", async () => {
     await sink.write(evolving, [row(7, { n: 1, doc: ['{"a":1}', debezium.json] })]);
     const doc = '{"b":1,   "a":2}';

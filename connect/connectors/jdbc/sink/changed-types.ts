@@ -42,6 +42,14 @@ function isWider(next: ColumnType, type: ColumnType): boolean {
   return next.kind === "decimal" || (next.kind === "integer" && next.max > type.max);
 }
 
+/** Whether a decimal column returns this very text, as with decimal.handling.mode=string at the source. */
+function keepsText({ value }: Data, type: ColumnType): boolean {
+  if (type.kind !== "decimal" || type.isMoney) return false;
+  if (value === null) return true;
+  const [, whole, fraction = ""] = /^(?:-(?=.*[1-9]))?(0|[1-9]\d*)(?:\.(\d+))?$/.exec(String(value)) ?? [];
+  return whole !== undefined && fraction.length === (type.size?.scale ?? fraction.length);
+}
+
 export class ChangedTypes {
   readonly #context: SinkContext;
   readonly #settings: SinkSettings;
@@ -49,6 +57,8 @@ export class ChangedTypes {
   readonly #firstTypes = new Map<string, Map<string, string>>();
   /** A widening is optional while the values fit, and each attempt would wait for a lock on the table. */
   readonly #tried = new Set<string>();
+  /** Set while a decimal column takes text, so that every record is checked. */
+  #checksValues = false;
   /** By topic, and then by the families of the key's types. */
   readonly #latest = new Map<string, Map<string, Pick<SinkRecord, "timestamp" | "origin">>>();
 
@@ -66,7 +76,7 @@ export class ChangedTypes {
       const { keySchema, valueSchema, origin } = record;
       if ((valueSchema ?? keySchema) === null || !(this.#settings.evolves || isCaptured(record))) continue;
       const isSame = last?.valueSchema === valueSchema && last.keySchema === keySchema;
-      if (!isSame || last!.origin.topic !== origin.topic) {
+      if (!isSame || this.#checksValues || last!.origin.topic !== origin.topic) {
         keyForm = keys.map((key) => familyOf(parsed(typeOf(fields.get(key)!)))).join();
         last = isFormerKey(change) ? undefined : record;
         if (last !== undefined && (await this.#followFields(database, encoder, change))) return true;
@@ -88,6 +98,7 @@ export class ChangedTypes {
     });
     const types = new Map(cells.map(({ column, data }) => [column.name, typeOf(data)]));
     const firstTypes = await this.#firstTypesOf(database, change, types);
+    this.#checksValues = false;
     for (const { field, column, data } of cells) {
       const first = firstTypes.get(column.name)!;
       const type = types.get(column.name)!;
@@ -107,6 +118,10 @@ export class ChangedTypes {
           continue;
         this.#tried.add(attempt);
         if ((await changeType(database, table, column, wider, true, warn)) === null) return true;
+        continue;
+      }
+      if (first.startsWith("NUMERIC") && type === "TEXT" && !isFlagged && keepsText(data, column.type)) {
+        this.#checksValues = true;
         continue;
       }
       if (change.keys.includes(field) && !plainKeys.test(first) && first !== type) {

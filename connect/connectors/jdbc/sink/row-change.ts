@@ -43,7 +43,10 @@ export function changeOf(record: SinkRecord, settings: SinkSettings): RowChange 
   // A tombstone follows a delete event, which has named the table.
   if (deletes && !needsSource) return deleteOf(record, table, settings);
   if (unwraps) return deletes ? { operation: "skip" } : skippedDelete;
-  const deleting = record.key === null ? "" : `set ${keyedCopy.join(", ")} to delete its row, or `;
+  const deleting =
+    record.key === null
+      ? "delete.enabled needs a key, so "
+      : `set ${keyedCopy.join(", ")} to delete its row, or `;
   throw new DataError(`the value is null; ${deleting}drop tombstones with a Filter transform`);
 }
 
