@@ -41,7 +41,7 @@ describe("a delete that loses its key", () => {
     { key: "a", value: { id: 1 } },
     { key: "a", value: null },
   ];
-  const flagged = [expect.stringContaining("delete.tombstone.handling.mode=rewrite")];
+  const flagged = [expect.stringContaining("delete.tombstone.handling.mode=rewrite-with-tombstone")];
 
   it.each([
     [{}, '{"id":1}\nnull\n', flagged],

@@ -51,7 +51,7 @@ export function lostDelete({ key, origin, id }: SinkRecord, reason = "", current
   const problem =
     `The destination does not show which row the tombstone ${id} deletes, because ` +
     `${key === null ? "it has no key" : reason}. If ExtractNewRecordState made it, set that transform's ` +
-    "delete.tombstone.handling.mode=rewrite, which gives all its readers a row with __deleted=true.";
+    "delete.tombstone.handling.mode=rewrite-with-tombstone, which puts a row with __deleted=true before it.";
   const set = ["behavior.on.null.values", current] as const;
   return { id: `lost-deletes:${origin.topic}`, problem, set, accepts: true };
 }

@@ -134,7 +134,7 @@ export class StorageWriter implements SinkWriter {
     warn(
       `The keys that ${record.origin.topic} deletes are in the folder ${this.#layout.tombstoneFolder}, ` +
         "apart from its rows. To get each delete as a row, in order, set ExtractNewRecordState's " +
-        "delete.tombstone.handling.mode=rewrite.",
+        "delete.tombstone.handling.mode=rewrite-with-tombstone.",
     );
     return "write";
   }

@@ -166,7 +166,7 @@ async function capture(
 async function captureRewritten(world: World): Promise<Feed[]> {
   const feeds = await capture(world, "rewritten", {
     ...unwrap,
-    "transforms.unwrap.delete.tombstone.handling.mode": "rewrite",
+    "transforms.unwrap.delete.tombstone.handling.mode": "rewrite-with-tombstone",
   });
   return feeds.slice(-1).map(({ topic, changes }) => {
     const rows = changes.map(({ op, row }) => ({ ...row, __deleted: String(op === "d") }));
