@@ -2,7 +2,8 @@
 //
 // New pieces come first, then the offset, and then tombstones for the pieces that it no longer needs. All go
 // to the same partition, so wherever a writer, a reader or a mirror stops, the last offset is complete. Each
-// store names its pieces differently, so a task that has been replaced cannot damage its successor's.
+// store names its pieces differently, so a task that has been replaced cannot damage its successor's. If
+// that task writes a last, late offset, its pieces may be gone, and the next task fails with the remedy.
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { type ConnectionConfig, murmur2 } from "../../client/core.ts";
 import { AdminClient } from "../../client/shells.ts";

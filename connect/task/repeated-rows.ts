@@ -16,16 +16,20 @@ import type { TopicDeps } from "./topic-keys.ts";
 /** The source's other tables wait for a survey, and a migration of many tables should need only a few. */
 const surveyLimits = { timeoutMs: 10_000, reuseMs: 10_000, groupsAtOnce: 16 };
 
+const denials = ["CLUSTER_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED"] as const;
+
 /** `read` has the mark, whatever the sink's transforms have done to the headers of `record`. */
 export function skipsRepeat({ settings, flags }: TaskDeps, record: SinkRecord, read: ReadBytes): boolean {
   if (!isRepeatedRow(read)) return false;
   if (settings.repeatedRows !== null) return settings.repeatedRows === "skip";
   const { absorbsRepeat } = (settings.type.connector as Sink).definition;
   const mark = read.headers.find(({ key }) => key === repeatedHeader)!.value;
-  if (Buffer.from(mark ?? []).includes("request")) return false;
+  const id = `repeated-rows:${read.topic}`;
+  // While it is flagged, a backfill that was requested for another sink must not reach this one.
+  if (Buffer.from(mark ?? []).includes("request") && !flags.ids.has(id)) return false;
   if (absorbsRepeat?.(record, settings.options) ?? envelopeOf(record) !== null) return false;
   flags.raise({
-    id: `repeated-rows:${read.topic}`,
+    id,
     problem:
       `The source of ${read.topic} has emitted rows again to correct its copies. This sink skips them, ` +
       "because its destination might count them twice. If the destination keeps the latest row of each " +
@@ -36,33 +40,37 @@ export function skipsRepeat({ settings, flags }: TaskDeps, record: SinkRecord, r
   return true;
 }
 
-/** By topic and group: whether the group has said that it understands the mark. */
-type Readers = ReadonlyMap<string, ReadonlyMap<string, boolean>>;
+interface Readers {
+  /** By topic and group: whether the group has said that it understands the mark. */
+  readonly groups: Map<string, Map<string, boolean>>;
+  /** Why the login could not see all groups. */
+  denial: unknown;
+}
 
 async function surveyReaders(admin: AdminClient): Promise<Readers> {
+  const readers: Readers = { groups: new Map(), denial: null };
+  const tolerate = (error: unknown): [] => {
+    if (hasBrokerCode(error, "GROUP_ID_NOT_FOUND")) return [];
+    if (!denials.some((name) => hasBrokerCode(error, name))) throw error;
+    readers.denial = error;
+    return [];
+  };
   // Both calls need DESCRIBE on the cluster, but without it, the second silently leaves groups out.
-  await admin.listPartitionReassignments();
-  const groups = await admin.listGroups();
-  const readers = new Map<string, Map<string, boolean>>();
-  await forEachAtOnce(groups, surveyLimits.groupsAtOnce, async ({ groupId, type, protocolType }) => {
-    if (protocolType === "connect") return;
+  await admin.listPartitionReassignments().catch(tolerate);
+  const groups = (await admin.listGroups()).filter(({ protocolType }) => protocolType !== "connect");
+  await forEachAtOnce(groups, surveyLimits.groupsAtOnce, async ({ groupId, type }) => {
     const note = (topic: string, isAware: boolean): void => {
-      const found = readers.get(topic) ?? new Map<string, boolean>();
-      readers.set(topic, found.set(groupId, isAware || found.get(groupId) === true));
+      const found = readers.groups.get(topic) ?? new Map<string, boolean>();
+      readers.groups.set(topic, found.set(groupId, isAware || found.get(groupId) === true));
     };
-    const described = await admin.describeGroups([groupId]).catch((error: unknown) => {
-      if (!hasBrokerCode(error, "GROUP_ID_NOT_FOUND")) throw error;
-      return [];
-    });
-    for (const { assignment, subscribedTopics } of described[0]?.members ?? []) {
+    const [described] = await admin.describeGroups([groupId]).catch(tolerate);
+    for (const { assignment, subscribedTopics } of described?.members ?? []) {
       for (const topic of [...subscribedTopics, ...(assignment ?? []).map((each) => each.topic)])
         note(topic, false);
     }
-    if (type === "share")
-      for (const { topic } of await admin.listShareGroupOffsets(groupId)) note(topic, false);
-    else
-      for (const { topic, metadata } of await admin.listGroupOffsets(groupId))
-        note(topic, saysItKnowsRepeats(metadata));
+    const listing = type === "share" ? admin.listShareGroupOffsets(groupId) : admin.listGroupOffsets(groupId);
+    for (const offset of await listing.catch(tolerate))
+      note(offset.topic, "metadata" in offset && saysItKnowsRepeats(offset.metadata));
   });
   return readers;
 }
@@ -77,15 +85,20 @@ export function unawareGroups({ task, admin }: TopicDeps, path: RecordPath): Wri
     const found = new Set<string>();
     for (const row of rows) {
       const record = orElse(() => path.fromSource(row), null);
-      // A whole change event has Debezium's own mark, which is op=r with source.snapshot=incremental.
-      if (record === null || envelopeOf(record) !== null) continue;
+      if (record === null) continue;
       if (last === null || clock.monotonicMs() - last.atMs > surveyLimits.reuseMs) {
         const readers = withTimeout(clock, surveyLimits.timeoutMs, surveyReaders(admin), giveUp);
         await readers.catch(() => {});
         last = { atMs: clock.monotonicMs(), readers };
       }
-      for (const [group, isAware] of (await last.readers).get(record.topic) ?? [])
-        if (!isAware || !isRepeatedRow(record)) found.add(group);
+      const { groups, denial } = await last.readers;
+      // A whole change event also has op=r, which must do for sinks, and for groups that cannot be seen.
+      const isWhole = envelopeOf(record) !== null;
+      if (denial !== null && !isWhole) throw denial;
+      for (const [group, isAware] of groups.get(record.topic) ?? []) {
+        if (!(isAware && isRepeatedRow(record)) && !(isWhole && group.startsWith("connect-")))
+          found.add(group);
+      }
     }
     return [...found];
   };

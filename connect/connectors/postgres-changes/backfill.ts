@@ -30,7 +30,7 @@ import {
   UnreadableTable,
 } from "./snapshot.ts";
 import type { Mark } from "./stale-keys.ts";
-import { backfillFlag, flagId } from "./table-flags.ts";
+import { backfillFlag, flagId, flagMissedEvents } from "./table-flags.ts";
 import type { TableFormat } from "./table-format.ts";
 import { fullName, NameList, sqlName } from "./table-selection.ts";
 
@@ -46,7 +46,13 @@ interface Chunk extends ChunkSnapshot {
   readonly micros: bigint;
 }
 
-const repairedKinds = ["stale-rows", "outdated-rows", "refused-rows"] as const;
+const repairedKinds = [
+  "stale-rows",
+  "outdated-rows",
+  "refused-rows",
+  "missing-values",
+  "rounded-intervals",
+] as const;
 
 export type NextTransaction = Pick<Extract<Message, { tag: "begin" }>, "xid" | "commitMicros">;
 
@@ -285,6 +291,8 @@ export class Backfill implements AsyncDisposable {
     this.#name = fullName(target.table);
     const query = queryOf(capture, survey, target);
     if (query.order.length === 0) throw new UnreadableTable("it has no key");
+    if (capture.flags.ids.has(flagId("refused-rows", this.#name)))
+      capture.known.note(this.#name, { wasRefused: true });
     const isFlagged = repairedKinds.some((kind) => capture.flags.ids.has(flagId(kind, this.#name)));
     const cause = this.#causes.get(target.table.oid);
     if (isFlagged && cause === "request") this.#causes.set(target.table.oid, "repair");
@@ -389,7 +397,11 @@ export class Backfill implements AsyncDisposable {
     else {
       this.#context.log(`the backfill has emitted the ${this.#rows} rows of ${fullName(table)}`);
       const { flags, options, known } = this.#capture;
-      known.note(fullName(table), { lacksRows: undefined });
+      known.note(fullName(table), { lacksRows: known.wantsRows(fullName(table)) ? undefined : false });
+      if (known.wasRefused(this.#name) && !flags.ids.has(flagId("refused-rows", this.#name))) {
+        flagMissedEvents(flags, this.#name, `Some events of ${this.#name} were refused`);
+        known.note(this.#name, { wasRefused: undefined });
+      }
       flags.clear(flagId("outdated-rows", fullName(table)));
       if (options["interval.handling.mode"] !== null)
         flags.clear(flagId("rounded-intervals", fullName(table)));

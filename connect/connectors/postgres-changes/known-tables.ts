@@ -48,8 +48,10 @@ interface Entry {
   swept?: Mark;
   /** Why the next snapshot emits rows that the topic has had. */
   repeats?: RepeatReason | undefined;
-  /** Set from when a backfill replaces its first snapshot until that backfill has ended. */
-  lacksRows?: true | undefined;
+  /** True while a backfill replaces its first snapshot, and false if only a backfill has read it. */
+  lacksRows?: boolean | undefined;
+  /** Set from the start of a backfill that makes up for refused events until one has done so. */
+  wasRefused?: true | undefined;
 }
 
 /** A difference between a table and its copies that the stream does not correct. */
@@ -198,13 +200,25 @@ export class KnownTables {
     return this.#state.tables[name]?.swept;
   }
 
-  note(name: string, change: Pick<Entry, "swept" | "isTruncated" | "repeats" | "lacksRows">): void {
+  note(
+    name: string,
+    change: Pick<Entry, "swept" | "isTruncated" | "repeats" | "lacksRows" | "wasRefused">,
+  ): void {
     Object.assign(this.#state.tables[name] ?? {}, change);
     this.#touch(name);
   }
 
   repeatsOf(name: string): RepeatReason | undefined {
     return this.#state.tables[name]?.repeats;
+  }
+
+  /** Whether the table's topic has had the column with this number. */
+  hasHad(name: string, column: number): boolean {
+    return this.shapeOf(name) !== undefined && this.#state.tables[name]!.columns?.[column] !== undefined;
+  }
+
+  wasRefused(name: string): boolean {
+    return this.#state.tables[name]?.wasRefused === true;
   }
 
   lacksRows(name: string): boolean {
@@ -218,7 +232,11 @@ export class KnownTables {
     const hasGap = (oid: number): boolean =>
       pending.includes(oid) || missed.includes(oid) || (unsent[oid]?.[1] ?? allInserts) !== allInserts;
     return (
-      shape !== undefined && !lacksRows && members.length > 0 && !members.some(hasGap) && this.wantsRows(name)
+      shape !== undefined &&
+      !lacksRows &&
+      members.length > 0 &&
+      !members.some(hasGap) &&
+      (this.wantsRows(name) || lacksRows === false)
     );
   }
 

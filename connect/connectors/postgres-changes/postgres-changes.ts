@@ -19,11 +19,12 @@ import { type ChangeOptions, changeOptions } from "./change-options.ts";
 import { readOffset, type StoredState, streamOffset } from "./offsets.ts";
 import { preparePublication, reviewPublication } from "./publication.ts";
 import { Repairs } from "./repairs.ts";
+import { flagRevealedColumns } from "./revealed-columns.ts";
 import { Session, type SessionContext } from "./session.ts";
 import { createSlot, resumeSlot } from "./slot.ts";
 import { beginSnapshot, checkReadable, readSnapshot, sampleRows, waitForWriters } from "./snapshot.ts";
 import { type StreamDeps, streamChanges } from "./streaming.ts";
-import { setFlags } from "./table-flags.ts";
+import { flagMissedEvents, setFlags } from "./table-flags.ts";
 
 type Context = SourceContext<ChangeOptions>;
 type Batches = AsyncGenerator<readonly SourceRecord[]>;
@@ -109,10 +110,13 @@ async function* readWithSlot(context: Context, deps: StreamDeps, stored: StoredS
   context.stalled(null);
   const targets = await capture.targets(survey);
   capture.requireProtection(targets);
+  await flagRevealedColumns(capture, targets);
   if (needsSnapshot && !resumes) {
     const isAgain = stored.snapshot === "complete" && known.hasHadSnapshot;
     for (const name of isAgain ? known.names : [])
       known.noteRepeat(name, resumed.hasGap ? "repair" : "request");
+    if (isAgain && resumed.hasGap)
+      flagMissedEvents(capture.flags, ownership.slot, "The replication slot has lost changes");
     known.noteSnapshot(survey.lsn);
   }
   if (needsSnapshot) await checkReadable(capture, survey, targets);

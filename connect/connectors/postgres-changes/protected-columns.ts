@@ -60,6 +60,7 @@ export class ProtectedColumns {
   readonly #entries: Entry[] = [];
   /** The entries by `matched`, and by the OIDs in their `numbers`. */
   readonly #index = new Map<string | number, Entry[]>();
+  readonly #storedCount: number;
   #lastOid: number | null;
   #text: string | null = null;
 
@@ -67,6 +68,7 @@ export class ProtectedColumns {
     const stored = storedIn(offset);
     this.#lists = lists;
     for (const entry of stored?.entries ?? []) if (this.#protects(entry.matched)) this.#add(entry);
+    this.#storedCount = this.#entries.length;
     this.#lastOid = stored?.lastOid ?? null;
   }
 
@@ -93,6 +95,11 @@ export class ProtectedColumns {
   /** The names that patterns have matched, including those of columns that were renamed or dropped since. */
   get names(): string[] {
     return this.#entries.map(({ matched }) => matched);
+  }
+
+  /** Those of `names` that the stored offset did not have. */
+  get newNames(): string[] {
+    return this.names.slice(this.#storedCount);
   }
 
   addTo(offset: SourceOffset): SourceOffset {

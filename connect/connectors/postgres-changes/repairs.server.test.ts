@@ -14,6 +14,8 @@ const tables = `CREATE TABLE t (id int PRIMARY KEY, n numeric(5, 2)); INSERT INT
   CREATE TABLE other (id int PRIMARY KEY)`;
 const reload = "TRUNCATE t; INSERT INTO t VALUES (2), (4)";
 const stale = "stale-rows:public.t";
+/** The repair of refused rows corrects the copies, but not the readers of events. */
+const missed = "missed-events:public.t";
 const avro = "io.confluent.connect.avro.AvroConverter";
 const unwrapped = {
   transforms: "unwrap,key",
@@ -255,10 +257,10 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     await shop.sql(`${damage}; INSERT INTO t VALUES (4)`);
     await expect.poll(shop.rows).toHaveLength(4);
     expect(await shop.repair("refused-rows:public.t")).not.toBe(0);
-    expect(await shop.flags()).toEqual(["refused-rows:public.t"]);
+    expect((await shop.flags()).filter((id) => id !== missed)).toEqual(["refused-rows:public.t"]);
     await shop.sql(remedy);
     await shop.repair("refused-rows:public.t");
-    expect([(await shop.rows())[0], await shop.flags()]).toMatchObject([{ id: 1, n: 7 }, []]);
+    expect([(await shop.rows())[0], await shop.flags()]).toMatchObject([{ id: 1, n: 7 }, [missed]]);
   });
 
   it.each(["avro.Avro", "protobuf.Protobuf", "json.JsonSchema"])(
@@ -290,7 +292,7 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     await expect.poll(shop.flags).toEqual(["refused-rows:public.t"]);
     const [allow, snapshot] = (await worker.flags(shop.name))[0]!.repair.split(" && ");
     await runMain([...allow!.split(" ").slice(1), "--bootstrap", cluster.bootstrap]);
-    expect([await runRepair(worker, snapshot!), await shop.flags()]).toEqual([0, []]);
+    expect([await runRepair(worker, snapshot!), await shop.flags()]).toEqual([0, [missed]]);
     expect(await shop.liveKeys()).toHaveLength(4);
   });
 

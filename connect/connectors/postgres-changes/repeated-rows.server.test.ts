@@ -116,14 +116,22 @@ describe("repeated rows", { ...skipWhen(missingPostgres), timeout: 120_000 }, ()
     await runRepair(worker, `ottla connect snapshot ${shop.name} public.t`);
     await shop.sql("INSERT INTO t VALUES (4, 1)");
     await expect.poll(() => total, soon).toBe(32);
-    await expect.poll(() => sinks.map((each) => received.get(each)), soon).toEqual([7, 9, 4]);
+    await expect.poll(() => sinks.map((each) => received.get(each)), soon).toEqual([4, 9, 4]);
+  });
+
+  it("reach a sink that appends if a person asks for them, and no flag is raised", async () => {
+    await using shop = await capture(unwrapped);
+    const name = await shop.addSink({});
+    await runRepair(worker, `ottla connect snapshot ${shop.name} public.t`);
+    await expect.poll(() => received.get(name), soon).toBe(4);
   });
 
   it.each([
-    ["has committed", "offsets"],
-    ["has only subscribed", "member"],
-  ])("wait for a command if a group that %s may not know the mark", async (_case, kind) => {
-    await using shop = await capture(unwrapped);
+    ["has committed", "offsets", unwrapped],
+    ["has only subscribed", "member", unwrapped],
+    ["reads whole events", "offsets", {}],
+  ])("wait for a command if a group that %s may not know the mark", async (_case, kind, options) => {
+    await using shop = await capture(options);
     const groupId = `billing-${shop.name}`;
     await using admin = cluster.admin();
     await using consumer = cluster.consumer({ groupId, autoCommit: false });
@@ -142,19 +150,21 @@ describe("repeated rows", { ...skipWhen(missingPostgres), timeout: 120_000 }, ()
   });
 
   it.each([
-    ["its events say that they are no changes", {}],
-    ["the group is accepted", { ...unwrapped, "accept.repeated.rows": "cache-.*" }],
+    ["it is a sink of whole events", {}],
+    ["the group is accepted", { ...unwrapped, "accept.repeated.rows": "connect-.*" }],
     ["headers are bytes", { "header.converter": "org.apache.kafka.connect.converters.ByteArrayConverter" }],
-  ])("go to any group unasked if %s", async (_case, options) => {
+  ])("go to a group unasked if %s", async (_case, options) => {
     await using shop = await capture(options);
     await using admin = cluster.admin();
-    await admin.alterGroupOffsets(`cache-${shop.name}`, [{ topic: shop.topic, partition: 0, offset: 2 }]);
+    await admin.alterGroupOffsets(`connect-java-${shop.name}`, [
+      { topic: shop.topic, partition: 0, offset: 2 },
+    ]);
     await shop.sql(addColumn);
     await expect.poll(shop.marks, soon).toEqual(twice);
     expect(await shop.flags()).toEqual([]);
   });
 
-  it("wait for a command if the login cannot see all groups", async () => {
+  it("wait for a command, unless they are whole events, if the login cannot see all groups", async () => {
     await using secured = await Cluster.start({ brokers: 1, secure: true });
     const login = await secured.addUser("connect", { roles: ["connect-worker:connect,out=*"] });
     await using own = await TestWorker.start(secured, {}, {}, login);
@@ -165,6 +175,9 @@ describe("repeated rows", { ...skipWhen(missingPostgres), timeout: 120_000 }, ()
       .toMatchObject([{ id: outdated, problem: expect.stringContaining("cannot see who reads them") }]);
     await runRepair(own, (await own.flags(shop.name))[0]!.repair);
     expect(await shop.marks()).toEqual(twice);
+    await using whole = await capture({}, own, secured);
+    await whole.sql(addColumn);
+    await expect.poll(whole.marks, soon).toEqual(twice);
   });
 
   it("are marked after a change of the key, but rows that no reader has had are not", async () => {
@@ -178,10 +191,41 @@ describe("repeated rows", { ...skipWhen(missingPostgres), timeout: 120_000 }, ()
     await expect.poll(() => shop.marks(`${shop.name}.public.u`), soon).toEqual([false]);
   });
 
+  it("leave a flag if some of them were refused the first time", async () => {
+    await using shop = await capture({});
+    await shop.sql("ALTER TABLE t ADD n numeric(5, 2); INSERT INTO t VALUES (3, 30, 'NaN')");
+    await expect.poll(shop.flags, soon).toEqual(["refused-rows:public.t"]);
+    await shop.sql("UPDATE t SET n = 1 WHERE id = 3");
+    await runRepair(worker, (await worker.flags(shop.name))[0]!.repair);
+    expect(await worker.flags(shop.name)).toMatchObject([{ id: "missed-events:public.t", repair: "" }]);
+  });
+
+  it("replace the values that a compacted topic has from before a mask", async () => {
+    await using shop = await capture({});
+    await worker.request("PATCH", `/connectors/${shop.name}/config`, {
+      "column.exclude.list": "public.t.cents",
+    });
+    await expect.poll(shop.flags, soon).toEqual([outdated]);
+    await runRepair(worker, (await worker.flags(shop.name))[0]!.repair);
+    const values = (await recordsOf(cluster, shop.topic)).map(({ value }) => String(value).includes("cents"));
+    expect([values, await shop.flags()]).toEqual([[true, true, false, false], []]);
+  });
+
+  it("are skipped by a SQL sink that upserts by offset", async () => {
+    await using shop = await capture(unwrapped);
+    await using copy = await server.createDatabase();
+    const jdbc = { ...copy.configFor("writer"), "connector.class": "jdbc-sink", "table.name.format": "t" };
+    const name = await shop.addSink({ ...jdbc, ...copying, "pk.mode": "kafka" });
+    await shop.sql(addColumn);
+    await expect.poll(() => worker.offsets(name), soon).toEqual([{ kafka_offset: 4 }]);
+    expect(await copy.sql("SELECT FROM t")).toHaveLength(2);
+  });
+
   it("are not marked in the first backfill of a table that has had no snapshot", async () => {
     await using shop = await capture({ "snapshot.mode": "no_data" });
     await runRepair(worker, `ottla connect snapshot ${shop.name} public.t`);
-    expect(await shop.marks()).toEqual([false, false]);
+    await runRepair(worker, `ottla connect snapshot ${shop.name} public.t`);
+    expect(await shop.marks()).toEqual(twice);
   });
 
   it("are not marked in the backfill that replaces a first snapshot", async () => {

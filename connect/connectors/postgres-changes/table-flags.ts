@@ -29,6 +29,14 @@ export function backfillFlag(flags: Flags, name: string, isStale: boolean, probl
   return { id: flagId(isStale ? "stale-rows" : "outdated-rows", name), problem, repair };
 }
 
+/** For a repair whose rows are marked as repeats, although some of them have never been emitted. */
+export function flagMissedEvents(flags: Flags, name: string, cause: string): void {
+  const problem =
+    `${cause}. Copies get those rows again, but readers that skip repeated rows, such as a total over a ` +
+    "stream, lack them. Correct those readers from the database. If there are none, dismiss this flag.";
+  flags.raise({ id: flagId("missed-events", name), problem });
+}
+
 /** The names that have a flag of this kind. */
 export const flagged = ({ ids }: Flags, kind: FlagKind): string[] =>
   [...ids].flatMap((id) => (id.startsWith(`${kind}:`) ? id.slice(kind.length + 1) : []));

@@ -108,7 +108,11 @@ export async function streamsJoin(
         else results.set(JSON.stringify(key), pair);
       });
   }
-  const running = await run(app, setting, [`roots.${shop.untouched}`]);
+  const running = await run(
+    app,
+    setting,
+    [shop.untouched, ...tables].map((table) => `roots.${table}`),
+  );
   return {
     [Symbol.asyncDispose]: () => running[Symbol.asyncDispose](),
     async wrong() {
