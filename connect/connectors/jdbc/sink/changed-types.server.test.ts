@@ -64,6 +64,22 @@ function everywhere(sink: SinkFixture): void {
     expect(await sink.db.sql("SELECT n FROM t WHERE id = 4")).toEqual([{ n: "7.5" }]);
   });
 
+  if (sink.kind.dialect === "postgresql")
+    it("writes such text to the user's own decimal columns", async () => {
+      await create(sink, "id int PRIMARY KEY, n numeric(12, 4), m money");
+      const decimal: Cell = [
+        new Decimal(1025n, 2),
+        { type: "bytes", name: decimalName, parameters: { scale: "2" } },
+      ];
+      const rows = [
+        row(1, { n: decimal, m: decimal }),
+        row(2, { n: "2.50", m: "2.50" }),
+        row(3, { n: "NAN", m: "0.00" }),
+      ];
+      expect((await sink.write(copying, rows)).flags()).toEqual([]);
+      expect((await sink.db.sql(byN)).map(({ n }) => n)).toEqual(["2.5000", "10.2500", "NaN"]);
+    });
+
   it("follows a change that it was stopped for, although every value fits", async () => {
     await sink.write(evolving, [row(7, { n: 1, doc: ['{"a":1}', debezium.json] })]);
     const doc = '{"b":1,   "a":2}';

@@ -42,12 +42,16 @@ function isWider(next: ColumnType, type: ColumnType): boolean {
   return next.kind === "decimal" || (next.kind === "integer" && next.max > type.max);
 }
 
-/** Whether a decimal column returns this very text, as with decimal.handling.mode=string at the source. */
-function keepsText({ value }: Data, type: ColumnType): boolean {
-  if (type.kind !== "decimal" || type.isMoney) return false;
-  if (value === null) return true;
+/**
+ * Whether text is only the spelling of a decimal, as with decimal.handling.mode=string at the source. A
+ * column that the sink may not alter is the user's choice, so it may add zeros.
+ */
+function keepsText({ value }: Data, type: ColumnType, dialect: Dialect, mayAddZeros: boolean): boolean {
+  if (type.kind !== "decimal") return false;
+  if (value === null || (value === "NAN" && dialect === "postgresql" && !type.isMoney)) return true;
   const [, whole, fraction = ""] = /^(?:-(?=.*[1-9]))?(0|[1-9]\d*)(?:\.(\d+))?$/.exec(String(value)) ?? [];
-  return whole !== undefined && fraction.length === (type.size?.scale ?? fraction.length);
+  const scale = type.size?.scale ?? fraction.length;
+  return whole !== undefined && (fraction.length === scale || (mayAddZeros && fraction.length < scale));
 }
 
 export class ChangedTypes {
@@ -120,7 +124,8 @@ export class ChangedTypes {
         if ((await changeType(database, table, column, wider, true, warn)) === null) return true;
         continue;
       }
-      if (first.startsWith("NUMERIC") && type === "TEXT" && !isFlagged && keepsText(data, column.type)) {
+      const wasDecimal = first.startsWith("NUMERIC") && type === "TEXT" && !isFlagged;
+      if (wasDecimal && keepsText(data, column.type, dialect, !evolves)) {
         this.#checksValues = true;
         continue;
       }
