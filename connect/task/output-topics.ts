@@ -103,6 +103,10 @@ export class OutputTopics {
     }
     const open = this.#topics.get(topic)!;
     const needsKey = given.key === null && open.limits.hasLag && plain;
+    if (given.key === null && open.limits.hasLag && plain === null) {
+      const remedy = "set its cleanup.policy to delete, and restart the connector";
+      throw badRecord(given, `it has no key, which the compacted topic ${topic} needs; ${remedy}`);
+    }
     if (needsKey) {
       const fate = "get the key null, and all but the last are removed after min.compaction.lag.ms";
       this.#deps.warn(`${topic} is compacted, so its records without a key ${fate}`);

@@ -47,7 +47,7 @@ export interface OwnedPartition extends TopicPartition {
   failedAt: number;
   committed: number;
   note: string;
-  /** When the group last delivered records of the partition, as far as that is known. */
+  /** When the group last delivered records of the partition, or 0 if a sink's note hides that. */
   readMs: number;
 }
 
@@ -151,7 +151,10 @@ export class SinkInput {
     if (first === undefined) return;
     const { env, flags } = this.#deps.task;
     const nowMs = env.clock.wallMs();
-    const sinceMs = first.offset > owner.delivered ? owner.readMs : Math.max(owner.readMs, first.timestamp);
+    const sinceMs =
+      first.offset > owner.delivered && owner.readMs > 0
+        ? owner.readMs
+        : Math.max(owner.readMs, first.timestamp);
     const lagMs =
       owner.delivered >= 0 && nowMs - sinceMs > absenceMinMs && (await this.#compactionLagMs(owner.topic));
     if (lagMs && nowMs - sinceMs > lagMs) {

@@ -171,27 +171,34 @@ describe("an offset that is not in the log", () => {
     ["its records are older than the lag", 9, 9, true],
     ["the topic was idle meanwhile", 9, 0, false],
     ["it was still catching up a moment ago", 0, 9, false],
-  ])("of a compacted topic is flagged or not if %s", async (_case, awayDays, ageDays, isFlagged) => {
-    const dayMs = 86_400_000;
-    await using task = await run(opened({}), ["0"]);
-    const { name } = task;
-    await expect.poll(task.committed).toEqual([1]);
-    await task.stop(name);
-    await using admin = cluster.admin();
-    const set = { "cleanup.policy": "compact", "min.compaction.lag.ms": 7 * dayMs };
-    await admin.alterConfigs([{ subject: { type: "topic", name }, set }]);
-    const [committed] = await admin.listGroupOffsets(`connect-${name}`);
-    const metadata = committed!.metadata.replace(/\d{13}/, (time) => String(Number(time) - awayDays * dayMs));
-    await expect
-      .poll(() => admin.alterGroupOffsets(`connect-${name}`, [{ ...committed!, metadata }]))
-      .toBeUndefined();
-    await using producer = cluster.producer();
-    await producer.send({ topic: name, key: "k", value: "1", timestamp: Date.now() - ageDays * dayMs });
-    await task.request("PUT", `/connectors/${name}/resume`);
-    await expect.poll(task.committed).toEqual([2]);
-    const flags = async () => (await task.flags(name)).map(({ id }) => id);
-    await expect.poll(flags).toEqual(isFlagged ? [`deleted-unread:${name}`] : []);
-  });
+    ["it has its own note, and its records are old", 0, 9, true, "own"],
+    ["it has its own note, and its records are new", 0, 0, false, "own"],
+  ])(
+    "of a compacted topic is flagged or not if %s",
+    async (_case, awayDays, ageDays, isFlagged, note = "") => {
+      const dayMs = 86_400_000;
+      await using task = await run(opened({ note: () => note }), ["0"]);
+      const { name } = task;
+      await expect.poll(task.committed).toEqual([1]);
+      await task.stop(name);
+      await using admin = cluster.admin();
+      const set = { "cleanup.policy": "compact", "min.compaction.lag.ms": 7 * dayMs };
+      await admin.alterConfigs([{ subject: { type: "topic", name }, set }]);
+      const [committed] = await admin.listGroupOffsets(`connect-${name}`);
+      const metadata = committed!.metadata.replace(/\d{13}/, (time) =>
+        String(Number(time) - awayDays * dayMs),
+      );
+      await expect
+        .poll(() => admin.alterGroupOffsets(`connect-${name}`, [{ ...committed!, metadata }]))
+        .toBeUndefined();
+      await using producer = cluster.producer();
+      await producer.send({ topic: name, key: "k", value: "1", timestamp: Date.now() - ageDays * dayMs });
+      await task.request("PUT", `/connectors/${name}/resume`);
+      await expect.poll(task.committed).toEqual([2]);
+      const flags = async () => (await task.flags(name)).map(({ id }) => id);
+      await expect.poll(flags).toEqual(isFlagged ? [`deleted-unread:${name}`] : []);
+    },
+  );
 
   it("stops the task with errors.stop.on.flag, and keeps the offset", async () => {
     await using task = await behind({}, { "errors.stop.on.flag": true });

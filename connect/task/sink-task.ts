@@ -234,7 +234,7 @@ export class SinkTask implements RunningTask {
       const { topic, partition } = owner;
       owner.committed = found[index]?.offset ?? -1;
       owner.note = found[index]?.metadata ?? "";
-      owner.readMs = readMsOf(owner.note) ?? owner.readMs;
+      owner.readMs = readMsOf(owner.note) ?? (owner.note === "" ? owner.readMs : 0);
       await this.#call(`find where to resume ${topic}-${partition}`, async () => {
         if (!owner.isOwned) return;
         owner.isAnnounced = true;
