@@ -17,6 +17,10 @@ function isDeleteEvent(record: SinkRecord): boolean {
   return isObject(value) && (value.__deleted === "true" || envelopeOf({ ...record, value })?.op === "d");
 }
 
+export const rewriteAdvice =
+  "delete.tombstone.handling.mode=rewrite-with-tombstone. First check that all readers of the topic, such " +
+  "as SQL tables with fixed columns, can take the new field __deleted, and rows that have only their key.";
+
 const partitionName = ({ origin }: SinkRecord): string => `${origin.topic}-${origin.partition}`;
 
 export class Tombstones {
@@ -51,7 +55,7 @@ export function lostDelete({ key, origin, id }: SinkRecord, reason = "", current
   const problem =
     `The destination does not show which row the tombstone ${id} deletes, because ` +
     `${key === null ? "it has no key" : reason}. If ExtractNewRecordState made it, set that transform's ` +
-    "delete.tombstone.handling.mode=rewrite-with-tombstone, which puts a row with __deleted=true before it.";
+    rewriteAdvice;
   const set = ["behavior.on.null.values", current] as const;
   return { id: `lost-deletes:${origin.topic}`, problem, set, accepts: true };
 }

@@ -6,7 +6,7 @@ import type { SinkContext, SinkWriter } from "../../connector.ts";
 import { ConfigError, DataError, RetriableError } from "../../errors.ts";
 import type { Flag } from "../../flags.ts";
 import type { SinkRecord } from "../../record.ts";
-import { lostDelete, Tombstones } from "../tombstones.ts";
+import { lostDelete, rewriteAdvice, Tombstones } from "../tombstones.ts";
 import type { FileLayout, OnTombstone, OutputFile, Rows, StorageOptions } from "./file-layout.ts";
 import { FileRounds, idleNote, type Round } from "./file-rounds.ts";
 
@@ -134,7 +134,7 @@ export class StorageWriter implements SinkWriter {
     warn(
       `The keys that ${record.origin.topic} deletes are in the folder ${this.#layout.tombstoneFolder}, ` +
         "apart from its rows. To get each delete as a row, in order, set ExtractNewRecordState's " +
-        "delete.tombstone.handling.mode=rewrite-with-tombstone.",
+        rewriteAdvice,
     );
     return "write";
   }
