@@ -3,7 +3,6 @@ import type { RepeatReason } from "../../../base/repeated-rows.ts";
 import { fullMessage } from "../../errors.ts";
 import type { Capture } from "./capture.ts";
 import { originAt } from "./change-events.ts";
-import type { KnownTables } from "./known-tables.ts";
 import type { Tuple } from "./pgoutput.ts";
 import { backfillFlag } from "./table-flags.ts";
 import type { TableFormat } from "./table-format.ts";
@@ -18,10 +17,20 @@ const strengths: readonly Cause[] = ["unasked", "repair", "request"];
 export const strongerCause = (one: Cause, other: Cause = one): Cause =>
   strengths.indexOf(one) > strengths.indexOf(other) ? one : other;
 
+/** The topic that the transforms send the table to. The usual one is "=", because every offset has it. */
+export function routeOf(capture: Capture, format: TableFormat): string {
+  const topic = capture.topicOfDeletes(format) ?? format.topic;
+  return topic === format.topic ? "=" : topic;
+}
+
 /** Returns undefined if the rows are new to the table's readers. */
-export function repeatsFor(known: KnownTables, name: string, cause?: Cause): RepeatReason | undefined {
+export function repeatsFor(capture: Capture, format: TableFormat, cause?: Cause): RepeatReason | undefined {
+  const { known } = capture;
+  const name = fullName(format.target);
   if (cause === undefined || known.lacksRows(name)) return undefined;
-  return cause !== "request" ? "repair" : known.hasAllRows(name) ? cause : undefined;
+  if (cause !== "request") return "repair";
+  const route = routeOf(capture, format);
+  return known.hasAllRows(name) && (known.readInto(name) ?? route) === route ? cause : undefined;
 }
 
 interface Repeat {
@@ -63,8 +72,7 @@ export async function mayRepeatUnasked(
   else {
     const text =
       `${problem}, so consumers may still have the earlier values. Its rows were not emitted again, ` +
-      `because ${risk}. Before you run the repair, make sure that every reader that counts or acts on ` +
-      "records skips those with the header __ottla.repeated.";
+      `because ${risk}`;
     flags.raise(backfillFlag(flags, fullName(repeat.format.target), false, text));
   }
   return risk === null;

@@ -11,7 +11,7 @@
 // {backfill_cancelled} until the next request.
 import type { SourceContext, SourceOffset, SourceRecord } from "../../connector.ts";
 import { ConfigError, fullMessage, retriable } from "../../errors.ts";
-import { type Cause, mayRepeatUnasked, repeatsFor, strongerCause } from "./backfill-causes.ts";
+import { type Cause, mayRepeatUnasked, repeatsFor, routeOf, strongerCause } from "./backfill-causes.ts";
 import type { Capture } from "./capture.ts";
 import { readDefinitions } from "./catalog.ts";
 import { originAt } from "./change-events.ts";
@@ -51,6 +51,7 @@ const repairedKinds = [
   "outdated-rows",
   "refused-rows",
   "missing-values",
+  "revealed-values",
   "rounded-intervals",
 ] as const;
 
@@ -186,6 +187,12 @@ export class Backfill implements AsyncDisposable {
     else this.#updateFields(this.#query?.isResumable ?? true);
   }
 
+  /** For a table whose first rows are being emitted: starting again would repeat those without a mark. */
+  addAfterwards(oid: number): void {
+    if (this.#queue.lastIndexOf(oid) === 0) this.#queue.push(oid);
+    this.#updateFields(this.#query?.isResumable ?? true);
+  }
+
   /** Call it when all earlier records have been yielded. Returns records to emit at once, or null if idle. */
   async step(): Promise<SourceRecord[] | null> {
     try {
@@ -296,8 +303,8 @@ export class Backfill implements AsyncDisposable {
     const isFlagged = repairedKinds.some((kind) => capture.flags.ids.has(flagId(kind, this.#name)));
     const cause = this.#causes.get(target.table.oid);
     if (isFlagged && cause === "request") this.#causes.set(target.table.oid, "repair");
-    if (this.#key === null) capture.flags.clear(flagId("refused-rows", fullName(target.table)));
-    if (this.#key === null) capture.flags.clear(flagId("missing-values", fullName(target.table)));
+    for (const kind of ["refused-rows", "missing-values", "revealed-values"] as const)
+      if (this.#key === null) capture.flags.clear(flagId(kind, this.#name));
     if (this.#mark === null && this.#deleting.has(target.table.oid)) {
       const mark = await Deletes.mark(capture, target.format);
       if (query.isCustom) this.#skipDeletes("its snapshot has a custom query");
@@ -385,7 +392,7 @@ export class Backfill implements AsyncDisposable {
     // To a consumer that goes by timestamps, the rows must not look newer than the changes after them.
     this.#micros = next !== null && next.commitMicros < chunk.micros ? next.commitMicros : chunk.micros;
     const origin = originAt(lsn, "incremental", this.#micros);
-    const repeats = repeatsFor(this.#capture.known, fullName(table), this.#causes.get(table.oid));
+    const repeats = repeatsFor(this.#capture, format, this.#causes.get(table.oid));
     const events = chunk.rows.map((row) => this.#capture.events.read(format, row, origin, repeats));
     const topic = this.#mark && events[0]?.topic && this.#capture.written?.topicOf(events[0]);
     if (topic && topic !== this.#mark!.topic) this.#skipDeletes("its rows are routed to several topics");
@@ -397,7 +404,7 @@ export class Backfill implements AsyncDisposable {
     else {
       this.#context.log(`the backfill has emitted the ${this.#rows} rows of ${fullName(table)}`);
       const { flags, options, known } = this.#capture;
-      known.note(fullName(table), { lacksRows: known.wantsRows(fullName(table)) ? undefined : false });
+      known.note(fullName(table), { lacksRows: undefined, readInto: routeOf(this.#capture, format) });
       if (known.wasRefused(this.#name) && !flags.ids.has(flagId("refused-rows", this.#name))) {
         flagMissedEvents(flags, this.#name, `Some events of ${this.#name} were refused`);
         known.note(this.#name, { wasRefused: undefined });
@@ -414,7 +421,9 @@ export class Backfill implements AsyncDisposable {
 
   #nextTable(): void {
     const oid = this.#queue.shift()!;
-    for (const each of [this.#deleting, this.#causes, this.#problems]) each.delete(oid);
+    this.#deleting.delete(oid);
+    if (this.#queue.includes(oid)) this.#causes.set(oid, "unasked");
+    else for (const each of [this.#causes, this.#problems]) each.delete(oid);
     this.#restart();
   }
 

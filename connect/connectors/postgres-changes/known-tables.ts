@@ -48,8 +48,10 @@ interface Entry {
   swept?: Mark;
   /** Why the next snapshot emits rows that the topic has had. */
   repeats?: RepeatReason | undefined;
-  /** True while a backfill replaces its first snapshot, and false if only a backfill has read it. */
-  lacksRows?: boolean | undefined;
+  /** True while a backfill replaces its first snapshot. */
+  lacksRows?: true | undefined;
+  /** The route that all its rows have taken, or "" if they have never been read. */
+  readInto?: string;
   /** Set from the start of a backfill that makes up for refused events until one has done so. */
   wasRefused?: true | undefined;
 }
@@ -202,7 +204,7 @@ export class KnownTables {
 
   note(
     name: string,
-    change: Pick<Entry, "swept" | "isTruncated" | "repeats" | "lacksRows" | "wasRefused">,
+    change: Pick<Entry, "swept" | "isTruncated" | "repeats" | "lacksRows" | "wasRefused" | "readInto">,
   ): void {
     Object.assign(this.#state.tables[name] ?? {}, change);
     this.#touch(name);
@@ -217,6 +219,10 @@ export class KnownTables {
     return this.shapeOf(name) !== undefined && this.#state.tables[name]!.columns?.[column] !== undefined;
   }
 
+  readInto(name: string): string | undefined {
+    return this.#state.tables[name]?.readInto;
+  }
+
   wasRefused(name: string): boolean {
     return this.#state.tables[name]?.wasRefused === true;
   }
@@ -227,7 +233,7 @@ export class KnownTables {
 
   /** Whether the table's topic has had all its rows, so that reading it again only repeats them. */
   hasAllRows(name: string): boolean {
-    const { shape, members = [], unsent = {}, lacksRows } = this.#state.tables[name] ?? {};
+    const { shape, members = [], unsent = {}, lacksRows, readInto } = this.#state.tables[name] ?? {};
     const { pending, missed } = this.#state;
     const hasGap = (oid: number): boolean =>
       pending.includes(oid) || missed.includes(oid) || (unsent[oid]?.[1] ?? allInserts) !== allInserts;
@@ -236,7 +242,7 @@ export class KnownTables {
       !lacksRows &&
       members.length > 0 &&
       !members.some(hasGap) &&
-      (this.wantsRows(name) || lacksRows === false)
+      (readInto === undefined ? this.wantsRows(name) : readInto !== "")
     );
   }
 

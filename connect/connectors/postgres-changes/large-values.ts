@@ -12,7 +12,7 @@ import type { Message, RowMessage, Tuple } from "./pgoutput.ts";
 import { type FoundRow, type Request, RowLookup, rowBytesMax } from "./row-lookup.ts";
 import { isLockTimeout, sqlStateOf } from "./session.ts";
 import { grantFor, UnreadableTable } from "./snapshot.ts";
-import { flagId, setFlags } from "./table-flags.ts";
+import { flagId, repeatWarning, setFlags } from "./table-flags.ts";
 import type { TableFormat } from "./table-format.ts";
 import { fullName } from "./table-selection.ts";
 
@@ -211,7 +211,7 @@ export class LargeValues {
     const problem =
       `Some events of ${name} have a placeholder instead of an unchanged TOAST value, because ${reason}. ` +
       "Once the cause is gone, the repair emits the rows again. If all consumers understand placeholders, " +
-      "set unavailable.value.handling.mode=placeholder instead.";
+      `set unavailable.value.handling.mode=placeholder instead. ${repeatWarning}`;
     // A standby cannot backfill.
     const onStandby = options["snapshot.mode"] === "always" ? ["restart"] : ["set", "snapshot.mode=always"];
     const [verb, ...words] = server.isStandby ? onStandby : ["snapshot", name];

@@ -5,9 +5,10 @@
 import { typedCommand } from "../../../base/shell-command.ts";
 import type { SourceRecord } from "../../connector.ts";
 import type { Backfill } from "./backfill.ts";
+import { routeOf } from "./backfill-causes.ts";
 import type { Capture } from "./capture.ts";
 import type { Damage } from "./known-tables.ts";
-import { backfillFlag, flagged, flagId } from "./table-flags.ts";
+import { backfillFlag, flagged, flagId, repeatWarning } from "./table-flags.ts";
 import type { TableFormat } from "./table-format.ts";
 import { fullName, NameList, type Survey } from "./table-selection.ts";
 
@@ -43,6 +44,10 @@ export class Repairs {
     const oid = known.oidOf(name);
     const isSmall = known.wantsRows(name) && this.#capture.rowsIn(oid) < options["backfill.auto.max.rows"];
     const isAutomatic = isStale ? this.#mirrored.matches(name) : isSmall && this.#isCopied(format);
+    if (!isStale && known.lacksRows(name) && this.#backfill.covers(oid, false)) {
+      this.#backfill.addAfterwards(oid);
+      return;
+    }
     if (this.#backfill.covers(oid, isStale) || (isAutomatic && format?.keySchema)) {
       this.#backfill.add(oid, isStale, isStale ? "repair" : "unasked", problem);
       return;
@@ -54,13 +59,9 @@ export class Repairs {
         ? " The repair deletes those rows downstream. To keep them, dismiss this flag. To decide once and " +
           "for all, add the table to delete.stale.rows or accept.stale.rows."
         : " If the migration has changed no value, as when it only widened a type, dismiss this flag.";
-    const { repair, ...flag } = backfillFlag(
-      flags,
-      name,
-      isStale,
-      `${problem}, so consumers may ${harm}.${advice}`,
-    );
-    flags.raise(format?.keySchema ? { ...flag, repair: repair! } : flag);
+    const text = `${problem}, so consumers may ${harm}.${advice}`;
+    const flag = backfillFlag(flags, name, isStale, text);
+    flags.raise(format?.keySchema ? flag : { id: flag.id, problem: text });
   }
 
   /** Returns false if the event must not be skipped, because no backfill could make up for it. */
@@ -76,7 +77,9 @@ export class Repairs {
       : "Once you have removed the cause, the repair";
     flags.raise({
       id: flagId("refused-rows", name),
-      problem: `Some events of ${name} are left out. ${step} emits the table's rows. The cause: ${reason}`,
+      problem:
+        `Some events of ${name} are left out. ${step} emits the table's rows. ${repeatWarning} ` +
+        `The cause: ${reason}`,
       repair: allow ? `${allow} && ${snapshot}` : snapshot,
     });
     if (isDelete) known.noteStale(name, "refused", `A delete from ${name} was left out`);
@@ -93,10 +96,15 @@ export class Repairs {
   /** Clears the flags of tables that are gone, and continues a repair that began with a change of options. */
   review({ tables }: Survey): void {
     const { flags, known, selection, options } = this.#capture;
+    for (const [name, format] of this.#capture.formats) {
+      // A later change of the options must not make it seem that the rows have been emitted.
+      if (known.oidOf(name) !== 0 && known.readInto(name) === undefined)
+        known.note(name, { readInto: known.wantsRows(name) ? routeOf(this.#capture, format) : "" });
+    }
     const selected = [...tables.values()].filter((table) => selection.isSelected(table));
     const oids = new Map(selected.map((table) => [fullName(table), table.oid]));
     const ofRows = ["stale-rows", "outdated-rows", "refused-rows"] as const;
-    for (const kind of [...ofRows, "missing-values", "rounded-intervals"] as const) {
+    for (const kind of [...ofRows, "missing-values", "revealed-values", "rounded-intervals"] as const) {
       for (const name of flagged(flags, kind)) if (!oids.has(name)) flags.clear(flagId(kind, name));
     }
     for (const name of flagged(flags, "renamed")) {

@@ -191,6 +191,13 @@ describe("repeated rows", { ...skipWhen(missingPostgres), timeout: 120_000 }, ()
     await expect.poll(() => shop.marks(`${shop.name}.public.u`), soon).toEqual([false]);
   });
 
+  it.each([addColumn, "TRUNCATE t"])("are announced by the flag for %s", async (work) => {
+    await using shop = await capture({ "backfill.auto.max.rows": 0 });
+    await shop.sql(work);
+    const announced = [{ problem: expect.stringContaining("__ottla.repeated") }];
+    await expect.poll(() => worker.flags(shop.name), soon).toMatchObject(announced);
+  });
+
   it("leave a flag if some of them were refused the first time", async () => {
     await using shop = await capture({});
     await shop.sql("ALTER TABLE t ADD n numeric(5, 2); INSERT INTO t VALUES (3, 30, 'NaN')");
@@ -205,7 +212,7 @@ describe("repeated rows", { ...skipWhen(missingPostgres), timeout: 120_000 }, ()
     await worker.request("PATCH", `/connectors/${shop.name}/config`, {
       "column.exclude.list": "public.t.cents",
     });
-    await expect.poll(shop.flags, soon).toEqual([outdated]);
+    await expect.poll(shop.flags, soon).toEqual(["revealed-values:public.t"]);
     await runRepair(worker, (await worker.flags(shop.name))[0]!.repair);
     const values = (await recordsOf(cluster, shop.topic)).map(({ value }) => String(value).includes("cents"));
     expect([values, await shop.flags()]).toEqual([[true, true, false, false], []]);
@@ -228,11 +235,39 @@ describe("repeated rows", { ...skipWhen(missingPostgres), timeout: 120_000 }, ()
     expect(await shop.marks()).toEqual(twice);
   });
 
-  it("are not marked in the backfill that replaces a first snapshot", async () => {
+  it.each([
+    ["its mode", { "snapshot.mode": "no_data" }, { "snapshot.mode": "initial" }, "t"],
+    [
+      "its topic",
+      {},
+      {
+        transforms: "to",
+        "transforms.to.type": "RegexRouter",
+        "transforms.to.regex": "(.*)t",
+        "transforms.to.replacement": "$1u",
+      },
+      "u",
+    ],
+  ])("are not marked if they are first read after a change of %s", async (_case, before, change, name) => {
+    await using shop = await capture(before);
+    await shop.sql("INSERT INTO t VALUES (3, 30)");
+    await expect
+      .poll(async () => JSON.stringify(await worker.offsets(shop.name)), soon)
+      .toMatch(/(?=.*shape).*readInto/);
+    await worker.request("PATCH", `/connectors/${shop.name}/config`, change);
+    await runRepair(worker, `ottla connect snapshot ${shop.name} public.t`);
+    expect((await shop.marks(`${shop.name}.public.${name}`)).slice(-3)).toEqual([false, false, false]);
+  });
+
+  it("are not marked in a new table's first backfill, even if a migration interrupts it", async () => {
     await using shop = await capture({});
     await shop.sql(`CREATE TABLE u (id int PRIMARY KEY); INSERT INTO u SELECT generate_series(1, 100000);
       ANALYZE u; ${publish}`);
+    const offset = async (): Promise<string> => JSON.stringify(await worker.offsets(shop.name));
+    await expect.poll(offset, { ...soon, interval: 10 }).toContain("backfill_key");
+    await shop.sql("ALTER TABLE u ADD n int DEFAULT 1");
     await expect.poll(() => worker.log(shop.name), { timeout: 100_000 }).toContain("100000 rows of public.u");
-    expect(await shop.marks(`${shop.name}.public.u`)).not.toContain(true);
+    await expect.poll(offset, { timeout: 100_000 }).not.toContain("backfill");
+    expect((await shop.marks(`${shop.name}.public.u`)).filter((mark) => !mark).length).toBe(100_000);
   });
 });

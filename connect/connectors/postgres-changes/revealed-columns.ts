@@ -1,6 +1,6 @@
 // Finds the values that a new mask comes too late for.
 import type { Capture, Target } from "./capture.ts";
-import { backfillFlag } from "./table-flags.ts";
+import { backfillFlag, flagId } from "./table-flags.ts";
 import { fullName } from "./table-selection.ts";
 
 /** Flags the compacted topics that would keep the values of a newly masked or excluded column forever. */
@@ -16,7 +16,8 @@ export async function flagRevealedColumns(capture: Capture, targets: readonly Ta
     if (!topic || !(await written?.describe(topic))?.isOnlyCompacted) continue;
     const problem =
       `${name}.${column.name} is hidden from now on, but the compacted topic ${topic} keeps its earlier ` +
-      "values. The repair replaces each row, in the copies too, and compaction then removes the old ones.";
-    flags.raise(backfillFlag(flags, name, false, problem));
+      "values. The repair replaces each row, and compaction later removes the old ones. Files keep them, " +
+      "and so does a SQL copy of an excluded column, until you drop it there.";
+    flags.raise({ ...backfillFlag(flags, name, false, problem), id: flagId("revealed-values", name) });
   }
 }

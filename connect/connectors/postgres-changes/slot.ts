@@ -7,6 +7,7 @@ import type { Position, StoredState } from "./offsets.ts";
 import { lsnText, parseLsn } from "./pgoutput.ts";
 import { Session, type SessionContext, type Stalls } from "./session.ts";
 import { beginSnapshot } from "./snapshot.ts";
+import { repeatWarning } from "./table-flags.ts";
 
 interface Slot {
   /** The server no longer sends transactions that committed before this. */
@@ -134,7 +135,7 @@ export async function resumeSlot(
     const drop = slot === null ? "" : `drop the slot (SELECT pg_drop_replication_slot('${name}')) and `;
     const message =
       `${problem}, so changes are missing. For a new snapshot, set snapshot.mode=when_needed. To start ` +
-      `from scratch, ${drop}reset the connector's offsets`;
+      `from scratch, ${drop}reset the connector's offsets. ${repeatWarning}`;
     // The previous task may just have stored a later offset. A restart reads that one.
     throw atSlot === null ? new ConfigError(message, "slot.name") : new Error(message);
   }

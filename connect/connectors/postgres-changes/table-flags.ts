@@ -7,6 +7,7 @@ export type FlagKind =
   /** Consumers have rows with other values than the table's. Any backfill repairs these four. */
   | "outdated-rows"
   | "missing-values"
+  | "revealed-values"
   | "refused-rows"
   | "rounded-intervals"
   /** These last as long as their cause. */
@@ -23,10 +24,19 @@ export type FlagKind =
 
 export const flagId = (kind: FlagKind, name: string): string => `${kind}:${name}`;
 
+/** For every remedy that emits a table's rows again. */
+export const repeatWarning =
+  "Before the rows are emitted again, make sure that every consumer that counts or acts on records skips " +
+  "those with the header __ottla.repeated.";
+
 /** A flag that a backfill repairs, with or without deletes. */
 export function backfillFlag(flags: Flags, name: string, isStale: boolean, problem: string): Flag {
   const repair = flags.command(isStale ? "snapshot --delete-stale" : "snapshot", name);
-  return { id: flagId(isStale ? "stale-rows" : "outdated-rows", name), problem, repair };
+  return {
+    id: flagId(isStale ? "stale-rows" : "outdated-rows", name),
+    problem: `${problem.replace(/\.?$/, ".")} ${repeatWarning}`,
+    repair,
+  };
 }
 
 /** For a repair whose rows are marked as repeats, although some of them have never been emitted. */
