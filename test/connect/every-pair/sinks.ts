@@ -160,7 +160,7 @@ function jdbcVariant(hasTable: boolean): Variant {
       },
       expected: feed.table?.hasKey ? lastChanges(feed).map(({ row }) => row) : writtenRows(feed),
       warning: feed.values === "events" && !feed.table!.hasKey ? "Deleted rows stay" : undefined,
-      decision: isKeyless ? { named: "null; drop tombstones with a Filter", set: dropTombstones } : forText,
+      decision: isKeyless ? { named: "so drop tombstones with a Filter", set: dropTombstones } : forText,
     };
   };
 }
