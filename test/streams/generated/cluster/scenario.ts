@@ -46,6 +46,7 @@ export function scenarioOf(program: Program, seed: number, omitted: readonly Har
     steps,
     backlog,
     finalWaitsMs: program.nodes.flatMap(finalWaitOf),
+    aggregatesTable: uses("regroup"),
     ...(changesOffsets && {
       offsetChange: offsetChangeOf(steps.slice(backlog), steps.flat(), topics, random),
     }),

@@ -45,6 +45,8 @@ export interface Scenario
   /** Further input, which is written meanwhile. */
   readonly feeds?: readonly PartitionFeed[];
   readonly offsetChange?: OffsetChange;
+  /** Such a program refuses a first start from offsets that are past some entries of the table. */
+  readonly aggregatesTable?: boolean;
   readonly expiry?: Expiry;
   /** The run continues until this is true, or nothing has been written for a long time. */
   isComplete?(records: readonly TopicRecord[]): boolean;
@@ -232,9 +234,9 @@ class Simulation {
   }
 
   async #changeOffsets(change: OffsetChange): Promise<void> {
+    const { applicationId, aggregatesTable } = this.#scenario;
     // Without internal topics, nothing but the offsets says how far the application has got.
-    if (change.kind !== "forward" && !this.#brokers.topics.some(isInternal)) return;
-    const { applicationId } = this.#scenario;
+    if ((change.kind !== "forward" || aggregatesTable) && !this.#brokers.topics.some(isInternal)) return;
     const how = this.#random.pick(["close", "close", "crash"] as const);
     await this.#stopAll(how);
     if (how === "crash") this.#count("crash");
