@@ -303,6 +303,7 @@ const views: readonly (readonly [string, string | RegExp])[] = [
   ["access", "ann"],
   ["access?tab=acls", "topic:orders"],
   ["access?tab=quotas", "ann"],
+  ["access?tab=quotas", "Throttled clients are unknown"],
 ];
 
 describe("the pages on Apache Kafka", { ...suite, timeout: 240_000 }, () => {

@@ -94,21 +94,29 @@ function ThrottledClients(): ReactNode {
   const throttled = usePolled(["throttled"], () => api.access.throttled.$get(), { everyMs: 5_000 });
   return (
     <Loaded from={throttled}>
-      {({ clients, silent }) => (
-        <Card
-          title="Throttled"
-          note={`Within the last minute${silent.length > 0 ? `. No metrics from ${silent.join(", ")}` : ""}`}
-          isFlush
-        >
-          <Table<ThrottledClient>
-            label="Throttled clients"
-            columns={throttledColumns}
-            rows={clients}
-            keyOf={({ principal, clientId, quota }) => JSON.stringify([principal, clientId, quota])}
-            empty={<Empty icon="benchmark" title="Nobody is throttled" />}
-          />
-        </Card>
-      )}
+      {({ clients, silent }) =>
+        clients === null ? (
+          <Card title="Throttled" isFlush>
+            <Empty title="Throttled clients are unknown">
+              To list them, the console needs the metrics of Ottla 0.6 or later; see <code>--http</code>.
+            </Empty>
+          </Card>
+        ) : (
+          <Card
+            title="Throttled"
+            note={`Within the last minute${silent.length > 0 ? `. No metrics from ${silent.join(", ")}` : ""}`}
+            isFlush
+          >
+            <Table<ThrottledClient>
+              label="Throttled clients"
+              columns={throttledColumns}
+              rows={clients}
+              keyOf={({ principal, clientId, quota }) => JSON.stringify([principal, clientId, quota])}
+              empty={<Empty icon="benchmark" title="Nobody is throttled" />}
+            />
+          </Card>
+        )
+      }
     </Loaded>
   );
 }

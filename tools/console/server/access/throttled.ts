@@ -3,7 +3,6 @@ import { HttpAccessError } from "../../../../base/real/http-client.ts";
 import { labelsOf, seriesOf } from "../../../operations/status/node-metrics.ts";
 import { HttpListeners } from "../cluster/http-listeners.ts";
 import type { ConsoleContext } from "../context.ts";
-import { ProblemError } from "../problem.ts";
 
 export interface ThrottledClient {
   readonly principal: string;
@@ -15,8 +14,8 @@ export interface ThrottledClient {
 }
 
 export interface Throttled {
-  /** The longest delay comes first. */
-  readonly clients: readonly ThrottledClient[];
+  /** The longest delay comes first. Null if no broker has the metric, as on Apache Kafka. */
+  readonly clients: readonly ThrottledClient[] | null;
   /** The HTTP addresses of the brokers whose clients are missing. */
   readonly silent: readonly string[];
 }
@@ -39,10 +38,6 @@ export async function readThrottled(context: ConsoleContext): Promise<Throttled>
       clients.set(series, { principal, clientId, quota, delayMs });
     }
   }
-  if (silent.length === addresses.length) {
-    const text =
-      "To list throttled clients, the console needs the metrics of Ottla 0.6 or later; see --http.";
-    throw new ProblemError("unsupported", text);
-  }
+  if (silent.length === addresses.length) return { clients: null, silent };
   return { clients: [...clients.values()].sort((one, other) => other.delayMs - one.delayMs), silent };
 }
