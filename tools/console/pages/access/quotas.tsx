@@ -90,6 +90,10 @@ const throttledColumns: Column<ThrottledClient>[] = [
   { title: "Latest delay", cell: (one) => duration(one.delayMs), sortBy: (one) => one.delayMs },
 ];
 
+function throttledNote(silent: readonly string[]): string {
+  return `Within the last minute${silent.length > 0 ? `. No metrics from ${silent.join(", ")}` : ""}`;
+}
+
 function ThrottledClients(): ReactNode {
   const throttled = usePolled(["throttled"], () => api.access.throttled.$get(), { everyMs: 5_000 });
   return (
@@ -102,11 +106,7 @@ function ThrottledClients(): ReactNode {
             </Empty>
           </Card>
         ) : (
-          <Card
-            title="Throttled"
-            note={`Within the last minute${silent.length > 0 ? `. No metrics from ${silent.join(", ")}` : ""}`}
-            isFlush
-          >
+          <Card title="Throttled" note={throttledNote(silent)} isFlush>
             <Table<ThrottledClient>
               label="Throttled clients"
               columns={throttledColumns}
