@@ -90,7 +90,11 @@ export class Repairs {
   /** For `onRefused`. */
   readonly refuseRecord = ({ topic, value }: SourceRecord, reason: string): boolean => {
     const format = [...this.#capture.formats.values()].find((each) => each.topic === topic);
-    return this.refuse(format, reason, ((value as { op?: string } | null)?.op ?? "d") === "d");
+    const op = (value as { op?: string } | null)?.op ?? "d";
+    // No deletes follow such a table's truncate event, and no backfill repeats it.
+    if (op === "t" && format && this.#capture.options["accept.stale.rows"].includes(fullName(format.target)))
+      return false;
+    return this.refuse(format, reason, op === "d");
   };
 
   /** Clears the flags of tables that are gone, and continues a repair that began with a change of options. */
