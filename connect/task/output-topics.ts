@@ -104,7 +104,8 @@ export class OutputTopics {
     const open = this.#topics.get(topic)!;
     const needsKey = given.key === null && open.limits.hasLag && plain;
     if (given.key === null && open.limits.hasLag && plain === null) {
-      const remedy = "set its cleanup.policy to delete, and restart the connector";
+      // With the policy alone, retention would delete the rows that compaction has kept.
+      const remedy = "set its retention.ms=-1 and cleanup.policy=delete, and restart the connector";
       throw badRecord(given, `it has no key, which the compacted topic ${topic} needs; ${remedy}`);
     }
     if (needsKey) {

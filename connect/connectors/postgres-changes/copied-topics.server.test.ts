@@ -168,6 +168,27 @@ describe("a new topic", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =
     },
   );
 
+  it("that cannot take a record without a key names a remedy that keeps its rows", async () => {
+    await using shop = await capture({
+      [`${creation}.cleanup.policy`]: "compact",
+      [`${creation}.min.compaction.lag.ms`]: 5,
+      "key.converter": avro,
+      "skipped.operations": "none",
+      "accept.stale.rows": "public.t",
+    });
+    const status = async (): Promise<string> =>
+      JSON.stringify(await worker.request("GET", `/connectors/${shop.name}/status`));
+    await shop.db.sql("TRUNCATE t");
+    await expect.poll(status).toContain("set its retention.ms=-1 and cleanup.policy=delete, and restart");
+    const set = { "retention.ms": -1, "cleanup.policy": "delete" };
+    await shop.admin.alterConfigs([{ subject: { type: "topic", name: shop.topic }, set }]);
+    await expect.poll(async () => (await shop.settings())[0]).toBe("delete");
+    await worker.request("POST", `/connectors/${shop.name}/restart?includeTasks=true`);
+    const operations = async (): Promise<string> =>
+      (await recordsOf(cluster, shop.topic)).map(({ value }) => JSON.parse(String(value))?.op).join("");
+    await expect.poll(operations).toBe("rrrt");
+  });
+
   it("keeps its history for the lag, and afterwards the rows that a repair and a new copy need", async () => {
     const cleaning = { [`${creation}.segment.ms`]: 1, [`${creation}.min.cleanable.dirty.ratio`]: 0 };
     await using shop = await capture(cleaning);
@@ -195,6 +216,7 @@ describe("a new topic", { ...skipWhen(missingPostgres), timeout: 120_000 }, () =
     await shop.repair(stale);
     const flags = await worker.flags(shop.name);
     expect(flags).toMatchObject([{ id: "undeleted-rows:public.t", repair: "" }]);
+    expect(flags[0]!.problem).toContain("__ottla.repeated");
     expect(await runRepair(worker, /`(.+)`/.exec(flags[0]!.problem)![1]!)).toBe(0);
     expect(await shop.flags()).toEqual(["undeleted-rows:public.t"]);
   });

@@ -3,7 +3,7 @@ import type { SourceRecord } from "../../connector.ts";
 import type { Capture } from "./capture.ts";
 import type { Origin } from "./change-events.ts";
 import { type Mark, StaleKeys, startOf } from "./stale-keys.ts";
-import { backfillFlag, flagId } from "./table-flags.ts";
+import { backfillFlag, flagId, repeatWarning } from "./table-flags.ts";
 import { type TableFormat, topicNameOf } from "./table-format.ts";
 import { fullName } from "./table-selection.ts";
 
@@ -53,7 +53,7 @@ export class Deletes implements AsyncDisposable {
         `Consumers may keep rows that ${name} no longer has. The connector cannot find them all, because ` +
         `${reason}. Delete them downstream. Or, once a copy has caught up, remove all the table's rows ` +
         `from it and refill it with \`${flags.command("snapshot", name)}\`. Then dismiss this flag. If all ` +
-        "its consumers apply truncate events, add the table to accept.stale.rows.",
+        `its consumers apply truncate events, add the table to accept.stale.rows. ${repeatWarning}`,
     });
     flags.clear(flagId("stale-rows", name));
   }

@@ -7,7 +7,7 @@ import type { Flags } from "../../flags.ts";
 import { type ColumnRules, type Digests, placeholderFor } from "./column-rules.ts";
 import { type ColumnType, columnType, type Loss, type TypeContext, textType } from "./column-types.ts";
 import type { Relation, RelationColumn, Tuple } from "./pgoutput.ts";
-import { flagId } from "./table-flags.ts";
+import { flagId, repeatWarning } from "./table-flags.ts";
 import { columnNames, fullName, type TableName } from "./table-selection.ts";
 
 /** What only the catalog knows about a table. It may be newer than the changes that are being read. */
@@ -232,7 +232,7 @@ export class TableFormat {
         ? "interval.handling.mode=string is exact, but the registry refuses the change " +
           "unless the subjects of all tables with intervals have the compatibility NONE."
         : "The repair emits all intervals as ISO 8601 strings, and reads this table again. To keep " +
-          "microseconds, set interval.handling.mode=numeric instead.";
+          `microseconds, set interval.handling.mode=numeric instead. ${repeatWarning}`;
       flags.raise({
         id: flagId("rounded-intervals", name),
         problem: `${name}.${column} has intervals with months, which are counted as 30.4375 days. ${advice}`,

@@ -131,7 +131,7 @@ export class ChangedTypes {
       }
       if (change.keys.includes(field) && !plainKeys.test(first) && first !== type) {
         const problem = "has become text, so rows may remain under another spelling of their former key";
-        this.#flagKeys(record, `${problem}. Empty the table, and backfill it from its source.`);
+        this.#flagKeys(record, `${problem}. Empty the sink's table, and backfill it from its source.`);
         await flags.stored();
       }
       const text = isArray ? "text[]" : await textType(database, table, column);
