@@ -275,8 +275,8 @@ export interface SinkDefinition<T extends OptionTable> {
    */
   readonly restoresTypes?: boolean | ((options: OptionsOf<T>) => boolean);
   /**
-   * Whether a row that its source has emitted again for a repair does no harm here, as in a sink that
-   * upserts. Otherwise `repeated.rows` decides. Without an answer, only a whole change event is harmless.
+   * Whether the sink can safely write a row that change capture has emitted again, as one that upserts can.
+   * If it returns undefined, only whole change events count as safe. `repeated.rows` overrides it.
    */
   readonly absorbsRepeat?: (record: SinkRecord, options: OptionsOf<T>) => boolean | undefined;
   /** Resolves when the records are stored. */
