@@ -167,7 +167,7 @@ export class Backfill implements AsyncDisposable {
       ...(this.#causes.size > 0 && { backfill_causes: JSON.stringify([...this.#causes]) }),
       ...(this.#deleting.size > 0 && { backfill_deletes: [...this.#deleting].join() }),
       ...(this.#mark !== null && { backfill_mark: JSON.stringify(this.#mark) }),
-      ...(this.#isRead && { backfill_searching: true }),
+      ...(this.#isRead && this.#mark !== null && { backfill_searching: true }),
       ...(this.#isCancelled && { backfill_cancelled: true }),
     };
   }
@@ -196,7 +196,7 @@ export class Backfill implements AsyncDisposable {
   /** Call it when all earlier records have been yielded. Returns records to emit at once, or null if idle. */
   async step(): Promise<SourceRecord[] | null> {
     try {
-      if (this.#isRead) return await this.#deleteSome();
+      if (this.#isRead) return await this.#finishTable();
       return (await this.#readAhead()) ? [] : null;
     } catch (error) {
       // These concern only the table: a privilege, a type or its key is missing.
@@ -225,6 +225,18 @@ export class Backfill implements AsyncDisposable {
     Deletes.flagUndeleted(this.#capture, this.#name, reason);
     this.#deleting.delete(this.#queue[0]!);
     this.#mark = null;
+  }
+
+  /** The table's rows have been yielded, so it is known by now whether they were refused too. */
+  async #finishTable(): Promise<SourceRecord[]> {
+    const { flags, known } = this.#capture;
+    if (known.wasRefused(this.#name) && !flags.ids.has(flagId("refused-rows", this.#name))) {
+      flagMissedEvents(flags, this.#name, `Some events of ${this.#name} were refused`);
+      known.note(this.#name, { wasRefused: undefined });
+    }
+    if (this.#mark !== null) return await this.#deleteSome();
+    this.#nextTable();
+    return [];
   }
 
   async #deleteSome(): Promise<SourceRecord[]> {
@@ -405,15 +417,11 @@ export class Backfill implements AsyncDisposable {
       this.#context.log(`the backfill has emitted the ${this.#rows} rows of ${fullName(table)}`);
       const { flags, options, known } = this.#capture;
       known.note(fullName(table), { lacksRows: undefined, readInto: routeOf(this.#capture, format) });
-      if (known.wasRefused(this.#name) && !flags.ids.has(flagId("refused-rows", this.#name))) {
-        flagMissedEvents(flags, this.#name, `Some events of ${this.#name} were refused`);
-        known.note(this.#name, { wasRefused: undefined });
-      }
       flags.clear(flagId("outdated-rows", fullName(table)));
       if (options["interval.handling.mode"] !== null)
         flags.clear(flagId("rounded-intervals", fullName(table)));
       this.#isRead = true;
-      if (this.#mark === null) this.#nextTable();
+      if (this.#mark === null && !known.wasRefused(this.#name)) this.#nextTable();
       else this.#updateFields(chunk.query.isResumable);
     }
     return events;

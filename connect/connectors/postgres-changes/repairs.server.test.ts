@@ -291,6 +291,8 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     await expect.poll(() => shop.liveKeys(`${shop.name}.public.other`)).toHaveLength(1);
     await expect.poll(shop.flags).toEqual(["refused-rows:public.t"]);
     const [allow, snapshot] = (await worker.flags(shop.name))[0]!.repair.split(" && ");
+    // A backfill whose rows are refused too has made up for nothing.
+    expect([await runRepair(worker, snapshot!), await shop.flags()]).toEqual([1, ["refused-rows:public.t"]]);
     await runMain([...allow!.split(" ").slice(1), "--bootstrap", cluster.bootstrap]);
     expect([await runRepair(worker, snapshot!), await shop.flags()]).toEqual([0, [missed]]);
     expect(await shop.liveKeys()).toHaveLength(4);
