@@ -19,7 +19,7 @@ WORKDIR /build
 COPY package.json package-lock.json ./
 RUN [ "$PACKAGE" = context ] || npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
-# Drivers for the database and S3 connectors. Their versions and hashes come from package-lock.json.
+# Drivers for the database and S3 connectors, and for backups. Their versions and hashes come from package-lock.json.
 ARG CONNECTORS="pg mysql2 @aws-sdk/client-s3 hyparquet-writer"
 RUN [ "$PACKAGE" = context ] || { npm run build && node scripts/install-for-image.ts $CONNECTORS; }
 # Type declarations, the dependencies' source maps and binaries for other platforms make up a third of the size.

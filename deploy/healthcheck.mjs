@@ -19,9 +19,11 @@ function end(code, text) {
   process.exit(code);
 }
 
-// A mirror has no HTTP listener, and would always count as unhealthy.
-if (existsSync("/proc/1/cmdline") && readFileSync("/proc/1/cmdline", "utf8").includes("\0mirror\0run\0"))
+// A mirror or backup has no /readyz, and would always count as unhealthy.
+const command = existsSync("/proc/1/cmdline") ? readFileSync("/proc/1/cmdline", "utf8") : "";
+if (command.includes("\0mirror\0run\0"))
   end(0, "the mirror is running; `ottla mirror describe` shows its health");
+if (command.includes("\0backup\0run\0")) end(0, "the backup is running; its log and metrics show its health");
 
 const { host, port } = addressOfNode();
 get({ host, port, path: "/readyz", timeout: 2_000 }, (answer) => {

@@ -2,15 +2,15 @@
 #
 #   docker build -t ottla -f node_modules/ottla/deploy/installed.Dockerfile node_modules/ottla
 #
-# Unlike the image of deploy/Dockerfile, it has no drivers for Connect, and none of the tools and folders that Compose
-# files written for Kafka's images expect.
+# Unlike the image of deploy/Dockerfile, it has no drivers other than S3's, and none of the tools and folders that
+# Compose files written for Kafka's images expect.
 ARG BASE_IMAGE=node:24-bookworm-slim
 FROM ${BASE_IMAGE}
 WORKDIR /opt/ottla
 COPY . .
 # The project's own node_modules may hold native code for another platform.
-RUN npm pkg delete devDependencies scripts \
- && npm install --ignore-scripts --no-audit --no-fund \
+RUN npm pkg delete devDependencies scripts peerDependencies peerDependenciesMeta \
+ && npm install --ignore-scripts --no-audit --no-fund @aws-sdk/client-s3@3 \
  && ln -s /opt/ottla/bin/ottla.mjs /usr/local/bin/ottla \
  && mkdir /var/lib/ottla && chown 1000:1000 /var/lib/ottla
 ENV NODE_ENV=production

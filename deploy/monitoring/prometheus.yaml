@@ -25,3 +25,11 @@ scrape_configs:
     relabel_configs:
       - { target_label: ottla_cluster, replacement: ottla }
       - { target_label: ottla_role, replacement: connect }
+
+  # The process of compose.backup.yaml, if there is one.
+  - job_name: ottla-backup
+    dns_sd_configs:
+      - { names: [ottla-backup], type: A, port: 8080 }
+    relabel_configs:
+      - { target_label: ottla_cluster, replacement: ottla }
+      - { target_label: ottla_role, replacement: backup }

@@ -69,6 +69,15 @@ it.each([
       "describe transactional-id:*",
     ],
   ],
+  [
+    "backup",
+    [
+      "describe,describe-configs cluster",
+      "describe,describe-configs group:*",
+      "read,describe-configs topic:*",
+      "describe transactional-id:*",
+    ],
+  ],
   ["admin", ["all cluster", "all group:*", "all topic:*", "all transactional-id:*"]],
 ])("expands %s", (role, rules) => {
   const acls = roleAcls("User:bob", role);

@@ -189,6 +189,17 @@ const roleKinds = {
       ...on("TRANSACTIONAL_ID", ["*"], "DESCRIBE"),
     ],
   },
+  backup: {
+    usage: "backup",
+    about: "reads all records, offsets, settings and ACLs, and changes nothing",
+    hasSubject: false,
+    grants: (): Grant[] => [
+      [["DESCRIBE", "DESCRIBE_CONFIGS"], clusterPattern],
+      ...on("TOPIC", ["*"], "READ", "DESCRIBE_CONFIGS"),
+      ...on("GROUP", ["*"], "DESCRIBE", "DESCRIBE_CONFIGS"),
+      ...on("TRANSACTIONAL_ID", ["*"], "DESCRIBE"),
+    ],
+  },
   admin: {
     usage: "admin",
     about: "may do everything, including changing users and ACLs",

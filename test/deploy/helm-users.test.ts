@@ -60,7 +60,7 @@ describe("least privilege in the chart", options, () => {
       ...["connect/token", "connect-tls/ca.crt"],
     ]);
     expect(JSON.stringify(manifests.ofKind("Deployment"))).not.toContain("http://");
-    expect(new Set(Object.values(manifests.one("Secret", "events-ottla-users").data)).size).toBe(3);
+    expect(new Set(Object.values(manifests.one("Secret", "events-ottla-users").data)).size).toBe(4);
     const { data } = manifests.one("Secret", "events-ottla-connect-tls");
     const [own, ca] = ["tls.crt", "ca.crt"].map((key) => new X509Certificate(atob(data[key])));
     expect(own!.verify(ca!.publicKey)).toBe(true);

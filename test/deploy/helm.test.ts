@@ -30,6 +30,7 @@ const extras: Values = {
 const everything: Values = {
   ...extras,
   connect: { ...extras, enabled: true, tlsSecret: "workers", config: { "session.timeout.ms": 1_000_000 } },
+  backup: { enabled: true, url: "s3://a/b", credentialsSecret: "s3", prune: { schedule: "@daily" } },
   ...balancers,
   clusterId: "AAAAAAAAAAAAAAAAAAAAAQ",
   config: {
@@ -183,7 +184,7 @@ describe("the chart", skipWhen(missingHelm), () => {
     const ports = new Map<string, number>(node.ports.map((one: Manifest) => [one.name, one.containerPort]));
     expect(picks(set.spec.selector.matchLabels, labels)).toBe(true);
     for (const service of manifests.ofKind("Service")) {
-      if (/-(console|connect)$/.test(service.metadata.name)) {
+      if (/-(console|connect|backup)$/.test(service.metadata.name)) {
         const { template } = manifests.one("Deployment", service.metadata.name).spec;
         expect(picks(service.spec.selector, template.metadata.labels)).toBe(true);
         expect(picks(service.spec.selector, labels)).toBe(false);

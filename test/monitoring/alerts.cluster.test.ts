@@ -34,6 +34,8 @@ const options = { timeout: 240_000, ...skipWhen(missingPrometheus) };
 const patient = { timeout: 90_000, interval: 500 };
 /** This alert depends on the machine's disk. */
 const relevant = 'alertname!="OttlaDiskFilling"';
+const used = new Set(rules.flatMap(({ expr }) => expr.match(/\w+(?=\{)/g)!));
+const backupMetrics = [...used].filter((name) => name.startsWith("ottla_backup_"));
 const resources = new AsyncDisposableStack();
 let folder: string;
 let running: RunningCluster;
@@ -189,7 +191,6 @@ describe("a cluster under load", options, () => {
   });
 
   it("has the metrics that the rules use, apart from those of other faults", async () => {
-    const used = new Set(rules.flatMap(({ expr }) => expr.match(/\w+(?=\{)/g)!));
     const names = await prometheus.api<string[]>("label/__name__/values");
     names.push(
       "ottla_node_problems",
@@ -200,6 +201,7 @@ describe("a cluster under load", options, () => {
       "ottla_mirror_problems",
       "ottla_mirror_lag_records",
       "ottla_mirror_lag_seconds",
+      ...backupMetrics,
     );
     expect([...used.difference(new Set(names))]).toEqual([]);
   });
@@ -261,4 +263,24 @@ it("a secured port reports a full disk, a lost directory and an expiring certifi
     workers: [],
   });
   await expectFiring(["DiskFull", "LogDirectoryOffline", "CertificateExpiring"], server);
+});
+
+it("a backup has the metrics that the rules use, and reports a lost cluster", options, async () => {
+  using scratch = temporaryFolder("ottla-alerts-");
+  await using single = await runCluster({ brokers: 1 });
+  const { cluster } = single;
+  const address = `127.0.0.1:${await freePort()}`;
+  const flags = [`--bootstrap=${cluster.bootstrap}`, "--every=1s", `--metrics=${address}`];
+  const { pid } = runCommand(["backup", "run", join(scratch.path, "backup"), ...flags]);
+  using _backup = { [Symbol.dispose]: () => void process.kill(pid, "SIGKILL") };
+  await using server = await startPrometheus({
+    folder: scratch.path,
+    config: "monitoring/prometheus.yaml",
+    nodes: [],
+    workers: [],
+    backups: [address],
+  });
+  expect(await server.api("label/__name__/values")).toEqual(expect.arrayContaining(backupMetrics));
+  await cluster.kill(1);
+  await expectFiring(["BackupFailing"], server);
 });

@@ -47,13 +47,15 @@ export async function startPrometheus(options: {
   config: string;
   nodes: readonly string[];
   workers: readonly string[];
+  backups?: readonly string[];
 }): Promise<Prometheus> {
-  const { folder } = options;
+  const { folder, backups = [] } = options;
   const config = readDeployed(options.config);
   Object.assign(config.global, { scrape_interval: "2s", evaluation_interval: "1s" });
-  const [nodes, workers] = config.scrape_configs;
+  const [nodes, workers, backup] = config.scrape_configs;
   nodes.static_configs[0].targets = options.nodes;
   Object.assign(workers, { dns_sd_configs: [], static_configs: [{ targets: options.workers }] });
+  Object.assign(backup, { dns_sd_configs: [], static_configs: [{ targets: backups }] });
   writeFileSync(join(folder, "prometheus.yaml"), JSON.stringify(config));
   const groups = [
     { name: "ottla", rules },
@@ -85,7 +87,7 @@ export async function startPrometheus(options: {
     child.kill("SIGKILL");
     await exited;
   };
-  const count = options.nodes.length + options.workers.length;
+  const count = options.nodes.length + options.workers.length + backups.length;
   try {
     const patient = { retriesErrors: true, intervalMs: 250, state: () => output };
     await until("all targets are up", async () => (await query("up == 1")).length === count, patient);

@@ -18,7 +18,7 @@ import {
 } from "./prometheus.ts";
 
 /** Each series, with its value in each minute. */
-type History = Record<string, (minute: number) => number>;
+type History = Record<string, (minute: number) => number | "stale">;
 
 const minutes = 300;
 const controller = "kafka_controller_kafkacontroller_";
@@ -91,6 +91,16 @@ const disk = (free: History[string]): History => ({
 
 const mirrorLag = (unit: string, topic = "t", instance = "0"): string =>
   of(`ottla_mirror_lag_${unit}`, { topic, instance });
+
+const ofBackup = (name: string): string => of(name, { ottla_role: "backup", instance: "backup" });
+
+/** A backup with this interval in minutes. It writes no checkpoint from minute 60 to `resumesAt`. */
+const backup = (every: number, resumesAt = 0): History => ({
+  [ofBackup("up")]: () => 1,
+  [ofBackup("ottla_backup_interval_seconds")]: () => 60 * every,
+  [ofBackup("ottla_backup_checkpoint_age_seconds")]: (minute) =>
+    60 * (minute >= 60 && minute < resumesAt ? minute - 60 : minute % every),
+});
 
 describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () => {
   it.each<[string, History, string[]]>([
@@ -198,6 +208,34 @@ describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () =>
       },
       [],
     ],
+    ["a backup every two hours", backup(120), []],
+    ["a backup that stalls", backup(5, 90), ["BackupStale"]],
+    [
+      "a backup that fails for ten minutes, and is restarted",
+      {
+        ...backup(5, 75),
+        [ofBackup("ottla_backup_problems")]: (minute) => Number(minute >= 65 && minute < 75),
+        [ofBackup("up")]: (minute) => Number(minute < 72 || minute >= 75),
+      },
+      [],
+    ],
+    [
+      "an incomplete backup",
+      { ...backup(5), [ofBackup("ottla_backup_problems")]: () => 1 },
+      ["BackupFailing"],
+    ],
+    ["a backup that cannot start", { [ofBackup("up")]: () => 0 }, ["BackupDown"]],
+    ["a backup that is gone", { [ofBackup("up")]: (minute) => (minute < 60 ? 1 : "stale") }, ["BackupDown"]],
+    [
+      "a backup that crashes at once",
+      { [ofBackup("up")]: (minute) => (minute % 4 === 0 ? 1 : "stale") },
+      ["BackupDown"],
+    ],
+    [
+      "a backup that keeps crashing before its first checkpoint",
+      { ...backup(5), [ofBackup("ottla_backup_store_requests_total")]: (minute) => minute % 15 },
+      ["BackupDown"],
+    ],
   ])("%s", (_, history, expected) => expectAlerts(history, expected));
 
   it("name an expiring certificate once, however many nodes have it", () => {
@@ -255,23 +293,32 @@ it("Compose mounts files that exist, and its two configurations differ only in t
 describe("the chart", { timeout: 60_000, ...skipWhen(missingHelm ?? missingPrometheus) }, () => {
   const on = { enabled: true };
   const cluster = "streams/events-ottla";
-  const rulesOf = (values: object): Rule[] =>
-    rendered({ metrics: { serviceMonitor: on, rules: { ...on, ...values } } }).one("PrometheusRule").spec
-      .groups[0].rules;
+  const withBackup = { backup: { ...on, url: "s3://bucket/events" } };
+  const rulesOf = (values: object, others: object = {}): Rule[] =>
+    rendered({ metrics: { serviceMonitor: on, rules: { ...on, ...values } }, ...others }).one(
+      "PrometheusRule",
+    ).spec.groups[0].rules;
 
   it("alerts on its own release only, also when all its pods are gone", () => {
     expectAlerts(rollingRestart(120), ["NoController"], { used: rulesOf({}), cluster });
   });
 
-  it("labels nodes, extra brokers and workers", () => {
-    const monitors = rendered({ metrics: { serviceMonitor: on }, brokersPerNode: 2, connect: on }).ofKind(
-      "ServiceMonitor",
-    );
+  it("misses a backup that has never started, but not one that was turned off", () => {
+    expectAlerts({}, ["NoController", "BackupDown"], { used: rulesOf({}, withBackup), cluster });
+    expect(rulesOf({}).map(({ alert }) => alert)).not.toContain("OttlaBackupDown");
+  });
+
+  it("labels nodes, extra brokers, workers and the backup", () => {
+    const values = { metrics: { serviceMonitor: on }, brokersPerNode: 2, connect: on, ...withBackup };
+    const monitors = rendered(values).ofKind("ServiceMonitor");
     const labels = monitors
       .flatMap(({ spec }) => spec.endpoints)
       .map(({ relabelings }) => relabelings.map((one: Labels) => `${one.targetLabel}=${one.replacement}`));
     expect(labels).toEqual(
-      ["node", "extra-broker", "connect"].map((role) => [`ottla_cluster=${cluster}`, `ottla_role=${role}`]),
+      ["node", "extra-broker", "connect", "backup"].map((role) => [
+        `ottla_cluster=${cluster}`,
+        `ottla_role=${role}`,
+      ]),
     );
   });
 
@@ -286,7 +333,7 @@ describe("the chart", { timeout: 60_000, ...skipWhen(missingHelm ?? missingProme
 
   it("works without the values that 0.4 lacks", () => {
     expect(rendered({ metrics: { rules: null, dashboard: null } }).ofKind("PrometheusRule")).toEqual([]);
-    expect(rulesOf({ labels: null, disabled: null, docsUrl: null })).toHaveLength(rules.length);
+    expect(rulesOf({ labels: null, disabled: null, docsUrl: null }, withBackup)).toHaveLength(rules.length);
   });
 
   it("gives each release the same dashboard under its own uid", () => {

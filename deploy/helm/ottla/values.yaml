@@ -39,10 +39,10 @@ security:
   issuerRef: {}
   # A secret with `password`, for the user admin, and `metrics-token`, for /metrics. Defaults to FULLNAME-admin.
   adminSecret: ""
-  # Gives Connect, the console and the mirror users of their own instead of the admin, and Connect's REST API TLS. With
-  # auto, a new release has it, and an existing one stays as it is. If you only render the chart (helm template, Argo
-  # CD), set it to true, and create its secrets. See docs/operate/helm.md. To change a password, edit the secret
-  # FULLNAME-users, upgrade (with Argo CD, delete the job instead), and restart that component.
+  # Gives Connect, the console, the mirror and the backup users of their own instead of the admin, and Connect's REST
+  # API TLS. With auto, a new release has it, and an existing one stays as it is. If you only render the chart (helm
+  # template, Argo CD), set it to true, and create its secrets. See docs/operate/helm.md. To change a password, edit the
+  # secret FULLNAME-users, upgrade (with Argo CD, delete the job instead), and restart that component.
   leastPrivilege: auto
   # To secure a running cluster without an outage, set this to `listener`, then to `peers`, and then to "" again. See
   # docs/operate/security/enable.md.
@@ -291,6 +291,42 @@ mirror:
   # name the secret's other keys as files, and variables of extraEnv as ${env:NAME}. Restart the pod after a change.
   fromSecret: ""
   # Such as --topics=orders or --throttle=20M.
+  extraArgs: []
+  extraEnv: []
+  # An existing user of this cluster, and a secret with its `password`. Otherwise, see security.leastPrivilege.
+  user: ""
+  passwordSecret: ""
+  resources:
+    requests:
+      cpu: 100m
+      memory: 256Mi
+    limits:
+      memory: 512Mi
+
+# Backs up this cluster, with `ottla backup run` in a Deployment. See docs/operate/backup.md.
+backup:
+  enabled: false
+  # Set one of the two: s3://BUCKET/PREFIX, or a PersistentVolumeClaim, which is mounted at /backup.
+  url: ""
+  existingClaim: ""
+  # The interval between checkpoints.
+  every: 5m
+  # How long checkpoints are kept. If empty, nothing is deleted.
+  keep: 7d
+  # A secret whose keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and, for other stores than
+  # Amazon's, AWS_ENDPOINT_URL. Restart the pod after a change.
+  credentialsSecret: ""
+  # An existing service account that may access the bucket.
+  serviceAccountName: ""
+  # With a schedule such as "0 3 * * *", a CronJob prunes the bucket with these credentials, and the Deployment needs no
+  # right to delete.
+  prune:
+    schedule: ""
+    credentialsSecret: ""
+    serviceAccountName: ""
+  # Stops the backup and leaves its pod idle, with the admin's login, for `kubectl exec ... -- ottla backup restore`.
+  restoring: false
+  # Such as --exclude-topics=logs or --throttle=20M.
   extraArgs: []
   extraEnv: []
   # An existing user of this cluster, and a secret with its `password`. Otherwise, see security.leastPrivilege.

@@ -332,3 +332,41 @@ groups:
           summary: 'A mirror is over ten minutes behind, or its first copy is not catching up.'
           description: "Find the topics with `ottla mirror describe`, and check the mirror's throttle and network."
           runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlamirrorlagging'
+
+      # The windows of the next two alerts bridge restarts.
+      - alert: OttlaBackupStale
+        expr: |-
+          max by (ottla_cluster) (
+            max_over_time(ottla_backup_checkpoint_age_seconds{ottla_cluster!=""}[5m])
+              > 2 * max_over_time(ottla_backup_interval_seconds{ottla_cluster!=""}[5m]) + 600
+          )
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The backup has written no checkpoint for {{ $value | humanizeDuration }}.'
+          description: "Read its log, and check its throttle, the store and the cluster."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlabackupstale'
+
+      - alert: OttlaBackupFailing
+        expr: |-
+          max by (ottla_cluster) (max_over_time(ottla_backup_problems{ottla_cluster!=""}[2m])) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The backup is failing, or its newest checkpoint is incomplete.'
+          description: "Its log names the problems."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlabackupfailing'
+
+      # Service discovery drops a stopped container, so a backup is expected for a week after it was last seen. It must
+      # be up for most of ten minutes, or each start of a crash loop would reset the alert.
+      - alert: OttlaBackupDown
+        expr: |-
+          count by (ottla_cluster) (count_over_time(up{ottla_cluster!="", ottla_role="backup"}[7d]))
+            unless sum_over_time(max by (ottla_cluster) (up{ottla_cluster!="", ottla_role="backup"})[10m:1m]) > 7
+          or max by (ottla_cluster) (resets(ottla_backup_store_requests_total{ottla_cluster!=""}[1h])) > 2
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The backup process has stopped, or keeps restarting.'
+          description: "Read its log and start it. If it runs, read the error on Prometheus' targets page."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlabackupdown'

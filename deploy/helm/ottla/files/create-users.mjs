@@ -1,4 +1,4 @@
-// entry: makes the users of Connect, the console and the mirror match the release. USERS is JSON: for each
+// entry: makes the users of the chart's components match the release. USERS is JSON: for each
 // name, its password file and its rules as in an ACL file, which are null if that user is not needed any more.
 // Every step can be repeated, so Kubernetes simply restarts the script after a failure. It passes
 // --force, because it is fine if only the admin can change ACLs afterwards.

@@ -41,6 +41,12 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/component: console
 {{- end -}}
 
+{{- define "ottla.backupSelector" -}}
+app.kubernetes.io/name: {{ include "ottla.name" . }}
+app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/component: backup
+{{- end -}}
+
 {{- define "ottla.labels" -}}
 app.kubernetes.io/name: {{ include "ottla.name" . }}
 app.kubernetes.io/instance: {{ .Release.Name }}
@@ -96,7 +102,7 @@ CONTROLLER://{{ $host }}:{{ .Values.ports.peer }}
 {{- if eq (toString $count) "auto" -}}16{{- else -}}{{ int $count }}{{- end -}}
 {{- end -}}
 
-{{/* What the specs of the console, the Connect workers, the mirror and the upgrade check have in common. */}}
+{{/* What the specs of all pods other than the nodes have in common. */}}
 {{- define "ottla.clientPod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false

@@ -27,7 +27,7 @@ as it is, and a new one has it on. A secured release that is only rendered looks
 {{- if .Values.security.enabled }}{{ include "ottla.leastPrivilege" . }}{{ end -}}
 {{- end -}}
 
-{{/* Given the root context and connect, console or mirror: its user and the secret and key of the password, as JSON. */}}
+{{/* Given the root context and a component, such as mirror: its user and the secret and key of the password, as JSON. */}}
 {{- define "ottla.login" -}}
 {{- $root := first . -}}
 {{- $values := default dict (get $root.Values (last .)) -}}
@@ -72,4 +72,6 @@ mirror:
   - allow read,alter-configs group:*
   - allow describe transactional-id:*
   - allow alter,describe-configs cluster
+backup:
+  - role backup
 {{- end -}}

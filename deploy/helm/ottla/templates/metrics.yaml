@@ -66,6 +66,26 @@ spec:
         credentials: { name: {{ quote . }}, key: token }
       {{- end }}
 {{- end }}
+{{- if (.Values.backup).enabled }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata:
+  name: {{ include "ottla.fullname" . }}-backup
+  labels:
+    {{- merge (dict) (default dict .Values.metrics.serviceMonitor.labels) (include "ottla.labels" . | fromYaml) | toYaml | nindent 4 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "ottla.backupSelector" . | nindent 6 }}
+  endpoints:
+    - port: metrics
+      path: /metrics
+      interval: {{ .Values.metrics.serviceMonitor.interval }}
+      relabelings:
+        - { action: replace, targetLabel: ottla_cluster, replacement: {{ quote $cluster }} }
+        - { action: replace, targetLabel: ottla_role, replacement: backup }
+{{- end }}
 {{- end }}
 {{- /* After `helm upgrade --reuse-values` from an older chart, any of the following values may be missing. */}}
 {{- if (.Values.metrics.rules).enabled }}
@@ -77,6 +97,12 @@ spec:
 {{- $disabled := default list $values.disabled }}
 {{- $rules := list }}
 {{- range $rule := $group.rules }}
+{{- /* The chart knows whether there should be a backup, so it also alerts on a pod that has never started. */}}
+{{- if and (eq $rule.alert "OttlaBackupDown") ($.Values.backup).enabled }}
+{{- $_ := set $rule "expr" (print $rule.expr "\n" `or max by (ottla_cluster) (absent(up{ottla_cluster!="", ottla_role="backup"}))`) }}
+{{- else if eq $rule.alert "OttlaBackupDown" }}
+{{- $disabled = append $disabled $rule.alert }}
+{{- end }}
 {{- $_ := set $rule "expr" (replace `ottla_cluster!=""` (printf "ottla_cluster=%q" $cluster) $rule.expr) }}
 {{- /* The operator's Alertmanager routes by namespace, which aggregations drop. */}}
 {{- $_ = set $rule.labels "namespace" $.Release.Namespace }}

@@ -4,7 +4,7 @@ left alone. Where the chart is only rendered, they would change every time, so t
 */}}
 {{- if and (include "ottla.providesLogins" .) (include "ottla.seesCluster" .) }}
 {{- $passwords := dict }}
-{{- range list "connect" "console" "mirror" }}{{ $_ := set $passwords . (randAlphaNum 40 | b64enc) }}{{ end }}
+{{- range list "connect" "console" "mirror" "backup" }}{{ $_ := set $passwords . (randAlphaNum 40 | b64enc) }}{{ end }}
 {{- $secrets := dict (printf "%s-users" (include "ottla.fullname" .)) $passwords }}
 {{- if and (.Values.connect).enabled (not .Values.connect.tlsSecret) (not .Values.security.issuerRef) }}
 {{- $connect := include "ottla.connect" . | fromJson }}
