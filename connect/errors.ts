@@ -1,5 +1,6 @@
 // core: the errors of connectors, converters and transforms. The class decides what happens next: a
 // transient error is retried, a bad record can be skipped, and a bad configuration stops the task.
+import { networkFailureCodes } from "../base/network-failure.ts";
 
 export { DataError } from "../base/data-error.ts";
 
@@ -38,23 +39,6 @@ export function retriable(message: string, cause?: unknown): RetriableError {
   return new RetriableError(message, { cause });
 }
 
-/** Node's codes for network failures. */
-const transientCodes = new Set([
-  "ECONNREFUSED",
-  "ECONNRESET",
-  "ECONNABORTED",
-  "EPIPE",
-  "ETIMEDOUT",
-  "EHOSTUNREACH",
-  "ENETUNREACH",
-  "EAI_AGAIN",
-  "ENOTFOUND",
-  "UND_ERR_SOCKET",
-  "UND_ERR_CONNECT_TIMEOUT",
-  "UND_ERR_HEADERS_TIMEOUT",
-  "UND_ERR_BODY_TIMEOUT",
-]);
-
 /** True if the connector or the client has marked the error as retriable, or the network has failed. */
 export function isTransient(error: unknown): boolean {
   if (typeof error !== "object" || error === null) return false;
@@ -62,7 +46,7 @@ export function isTransient(error: unknown): boolean {
   // Compared by name, because the user's module may have another copy of these classes.
   if (name === "RetriableError") return true;
   if (name === "DataError" || name === "ConfigError") return false;
-  if (isRetriable === true || (typeof code === "string" && transientCodes.has(code))) return true;
+  if (isRetriable === true || (typeof code === "string" && networkFailureCodes.has(code))) return true;
   return isTransient(cause);
 }
 

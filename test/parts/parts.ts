@@ -229,9 +229,13 @@ export const parts: readonly Part[] = [
   {
     name: "connectors",
     about: "each connector against its real server, also after an upgrade from the last release",
-    files: ["connect/**/*.server.test.ts", "test/connect/upgrade.test.ts"],
+    files: [
+      "connect/**/*.server.test.ts",
+      "test/connect/upgrade.test.ts",
+      "test/contracts/object-store-s3.test.ts",
+    ],
     needs: ["databases", "servers"],
-    covers: ["connect/", "test/connect/"],
+    covers: ["connect/", "test/connect/", "base/real/s3-"],
   },
   {
     name: "pairs",

@@ -1,8 +1,11 @@
 // The connection to S3 that the sink and the source share: its options, its client and its errors.
 import type { S3Client } from "@aws-sdk/client-s3";
+import { isTransientS3Error, newS3Client, statusOf } from "../../../base/real/s3-sdk.ts";
 import { ConfigError, fullMessage, isTransient, RetriableError } from "../../errors.ts";
 import { flag, ignored, type OptionsOf, secret, text, unsupported } from "../../options.ts";
 import { optionalPackage } from "../optional-package.ts";
+
+export { statusOf };
 
 const noProviders =
   "Credentials come from aws.access.key.id or from the AWS SDK's default chain. To assume a role, give the " +
@@ -99,14 +102,9 @@ export async function openS3(options: S3Options, abortSignal: AbortSignal): Prom
   const sdk = await optionalPackage("@aws-sdk/client-s3", () => import("@aws-sdk/client-s3"));
   const { "store.url": endpoint, "aws.access.key.id": accessKeyId } = options;
   const secretAccessKey = options["aws.secret.access.key"];
-  const client = new sdk.S3Client({
+  const client = newS3Client(sdk, {
     region: options["s3.region"],
     forcePathStyle: options["s3.path.style.access.enabled"],
-    // Many S3-compatible servers lack the newer checksums.
-    requestChecksumCalculation: "WHEN_REQUIRED",
-    responseChecksumValidation: "WHEN_REQUIRED",
-    // By default, the SDK waits forever for a server that has stopped responding.
-    requestHandler: { connectionTimeout: 10_000, socketTimeout: 60_000 },
     ...(endpoint ? { endpoint } : {}),
     ...(accessKeyId && secretAccessKey ? { credentials: { accessKeyId, secretAccessKey } } : {}),
   });
@@ -124,21 +122,6 @@ export async function openS3(options: S3Options, abortSignal: AbortSignal): Prom
   };
 }
 
-/** The HTTP status of a failed request, or 0 if there was no response. */
-export function statusOf(error: unknown): number {
-  return (error as { $metadata?: { httpStatusCode?: number } } | null)?.$metadata?.httpStatusCode ?? 0;
-}
-
-const transientStatuses = new Set([408, 429, 500, 502, 503, 504]);
-const transientNames = new Set([
-  "TimeoutError",
-  "RequestTimeout",
-  "SlowDown",
-  "OperationAborted",
-  "ConditionalRequestConflict",
-  "BadDigest",
-]);
-
 /** Describes a failed request, such as "write s3://lake/a". A transient failure becomes a RetriableError. */
 export function s3Error(action: string, error: unknown): Error {
   const status = statusOf(error);
@@ -146,6 +129,6 @@ export function s3Error(action: string, error: unknown): Error {
   const code = status >= 300 ? ` (${status} ${name})` : "";
   const advice = status === 301 ? " Check s3.region." : "";
   const message = `Could not ${action}: ${fullMessage(error)}${code}${advice}`;
-  const isRetriable = transientStatuses.has(status) || transientNames.has(name) || isTransient(error);
+  const isRetriable = isTransientS3Error(error) || isTransient(error);
   return isRetriable ? new RetriableError(message, { cause: error }) : new Error(message, { cause: error });
 }

@@ -5,11 +5,13 @@ import { join } from "node:path";
 import {
   CreateBucketCommand,
   DeleteBucketPolicyCommand,
+  GetObjectCommand,
   PutBucketPolicyCommand,
   PutObjectCommand,
   S3Client,
 } from "@aws-sdk/client-s3";
 import { freePort } from "../../../base/real/free-ports.ts";
+import { awsEnv } from "./aws-env.ts";
 import { install, ServerProcess, serverFolder } from "./server.ts";
 
 // The SDK must never ask a cloud's metadata service for credentials, in child processes either.
@@ -34,6 +36,12 @@ export interface S3Server extends AsyncDisposable {
   createBucket(name?: string): Promise<string>;
   /** The bucket, endpoint, region and keys, as the S3 connectors' options. `port` is that of a relay. */
   configFor(role: S3Role, bucket: string, port?: number): Record<string, string>;
+  /** The variables that point the AWS SDK at this server, and at nothing else. */
+  envFor(role: S3Role, port?: number): Record<string, string>;
+  /** Ends the server with SIGKILL. */
+  kill(): Promise<void>;
+  /** Kills the server if it is running, and starts it on the same ports and data. */
+  restart(): Promise<void>;
   /** A bucket policy that denies an action on all objects, as a contract test's `refusal`. */
   denial(action: string, bucket: string): { begin(): Promise<unknown>; end(): Promise<unknown> };
 }
@@ -58,7 +66,8 @@ export async function startS3(): Promise<S3Server> {
     ...["-s3.port.iceberg=0", "-master.volumeSizeLimitMB=64", "-volume.max=1000", "-master.telemetry=false"],
     "-master.raftHashicorp",
   ];
-  const server = new ServerProcess(join(seaweedfs.folder, "bin/weed"), args, { cwd: folder });
+  const start = () => new ServerProcess(join(seaweedfs.folder, "bin/weed"), args, { cwd: folder });
+  let server = start();
   const url = `http://127.0.0.1:${port}`;
   const client = new S3Client({
     endpoint: url,
@@ -71,8 +80,10 @@ export async function startS3(): Promise<S3Server> {
     await client.send(new CreateBucketCommand({ Bucket: name }));
     return name;
   };
+  const ready = { Bucket: "", Key: "ready" };
   await server.until(async () => {
-    await client.send(new PutObjectCommand({ Bucket: await createBucket(), Key: "ready", Body: "ready" }));
+    ready.Bucket = await createBucket();
+    await client.send(new PutObjectCommand({ ...ready, Body: "ready" }));
   });
   return {
     port,
@@ -86,6 +97,16 @@ export async function startS3(): Promise<S3Server> {
       "aws.access.key.id": role,
       "aws.secret.access.key": secretOf(role),
     }),
+    envFor: (role, at = port) => awsEnv(at, role, secretOf(role)),
+    kill: () => server.stop("SIGKILL"),
+    async restart() {
+      await server.stop("SIGKILL");
+      server = start();
+      await server.until(async () => {
+        await (await client.send(new GetObjectCommand(ready))).Body?.transformToString();
+        await client.send(new PutObjectCommand({ ...ready, Body: "ready" }));
+      });
+    },
     denial(Action, Bucket) {
       const Statement = [{ Effect: "Deny", Principal: "*", Action, Resource: `arn:aws:s3:::${Bucket}/*` }];
       const Policy = JSON.stringify({ Version: "2012-10-17", Statement });

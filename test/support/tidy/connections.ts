@@ -14,12 +14,12 @@ const patterns = [
 export const connectTimeouts: Readonly<Record<string, string>> = {
   "base/real/http-tls.ts": "socket.destroy(new Error(late)), handshakeMs)",
   "base/real/network.ts": "}, timeoutMs)",
+  "base/real/s3-sdk.ts": "connectionTimeout: 10_000, socketTimeout:",
   "base/real/tls/connect.ts": "}, timeoutMs)",
   "tools/cli/launch/broker-process.ts": "AbortSignal.timeout(requestTimeoutMs)",
   "tools/cli/security/security-check.ts": "socket.setTimeout(handshakeMs",
   "connect/connectors/jdbc/mysql-database.ts": "connectTimeout: address.connectTimeoutMs",
   "connect/connectors/jdbc/postgres-database.ts": "connectionTimeoutMillis: defaultConnectTimeoutMs",
-  "connect/connectors/storage/s3-client.ts": "connectionTimeout: 10_000, socketTimeout:",
   "connect/connectors/storage/web-hdfs.ts": "timeout: idleTimeoutMs",
   "connect/worker.ts": "socket.setTimeout(refusalMs",
   "client/kafkajs/link/sockets.ts": "timeoutsOf(this.#config).socketMs",

@@ -149,6 +149,8 @@ export const bindsRealEnv = [
   "registry/http/registry-server.ts",
   // Only the size check of snappy blocks.
   "connect/connectors/storage/avro-container.ts",
+  // Only the settings and errors of the AWS SDK.
+  "connect/connectors/storage/s3-client.ts",
   // Only the TLS handshakes.
   "services/peer/tls.ts",
   // A separate thread with its own disk and codecs.
