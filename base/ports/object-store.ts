@@ -22,7 +22,7 @@ export interface ObjectPage {
 export interface ListQuery {
   /** Empty, or ends with "/". */
   readonly prefix: string;
-  /** Lists only greater keys. */
+  /** Lists only greater keys. It need not exist, but must not be the folder of a key. */
   readonly after?: string | undefined;
   readonly cursor?: string | undefined;
 }

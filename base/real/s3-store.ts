@@ -102,22 +102,23 @@ class S3Store implements ObjectStore {
     });
   }
 
-  list({ prefix, after, cursor }: ListQuery, signal?: AbortSignal): Promise<ObjectPage> {
+  list({ prefix, after = "", cursor }: ListQuery, signal?: AbortSignal): Promise<ObjectPage> {
     const { bucket, prefix: root } = this.#at;
     return this.#call(`list ${this.url}${prefix}`, "s3:ListBucket", signal, async (client, options) => {
       checkPrefix(prefix);
-      const start = cursor ? { ContinuationToken: cursor } : after ? { StartAfter: root + after } : {};
+      // With a StartAfter outside the prefix, SeaweedFS omits keys or returns those of other prefixes.
+      const first = after > prefix && after.startsWith(prefix) ? { StartAfter: root + after } : {};
+      const start = cursor ? { ContinuationToken: cursor } : first;
       const command = new this.#sdk.ListObjectsV2Command({ Bucket: bucket, Prefix: root + prefix, ...start });
       const { Contents = [], IsTruncated, NextContinuationToken: next } = await client.send(command, options);
       // A 200 may have any body, which must not pass for the end of the listing.
       if (IsTruncated === undefined || (IsTruncated && !next)) {
         throw failure("IncompleteBody", "the response is not a complete listing");
       }
-      const objects = Contents.map(({ Key = "", Size = 0 }) => ({
-        key: Key.slice(root.length),
-        bytes: Size,
-      }));
-      return { objects: objects.filter(({ key }) => isObjectKey(key)), cursor: IsTruncated ? next! : null };
+      const objects = Contents.filter(({ Key }) => Key?.startsWith(root + prefix))
+        .map(({ Key, Size = 0 }) => ({ key: Key!.slice(root.length), bytes: Size }))
+        .filter(({ key }) => key > after && isObjectKey(key));
+      return { objects, cursor: IsTruncated ? next! : null };
     });
   }
 

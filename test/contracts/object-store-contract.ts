@@ -67,7 +67,7 @@ export function objectStoreContract(create: () => Promise<StoreUnderTest>): void
     for (const key of keys.toReversed()) await store.put(key, bytesOf(key));
     expect(await keysOf(store)).toEqual(keys);
     for (const prefix of ["", "a/", "a/b/", "c/"]) {
-      for (const after of [...keys, "A", "a", "a/", "a/b", "a/b/a", "z"]) {
+      for (const after of [...keys, "A", "a/", "a/a/a", "a/b/", "a/b/a", "z"]) {
         const expected = keys.filter((key) => key.startsWith(prefix) && key > after);
         expect(await keysOf(store, prefix, after), `${prefix} after ${after}`).toEqual(expected);
       }

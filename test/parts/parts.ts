@@ -229,13 +229,9 @@ export const parts: readonly Part[] = [
   {
     name: "connectors",
     about: "each connector against its real server, also after an upgrade from the last release",
-    files: [
-      "connect/**/*.server.test.ts",
-      "test/connect/upgrade.test.ts",
-      "test/contracts/object-store-s3.test.ts",
-    ],
+    files: ["{connect,test/contracts}/**/*.server.test.ts", "test/connect/upgrade.test.ts"],
     needs: ["databases", "servers"],
-    covers: ["connect/", "test/connect/", "base/real/s3-"],
+    covers: ["connect/", "test/connect/", "base/real/s3-sdk.ts", "base/real/s3-store.ts"],
   },
   {
     name: "pairs",
