@@ -70,6 +70,14 @@ export function hasMovedHere(mirror: HasState): boolean {
   return mirror?.state === "PROMOTED" || mirror?.state === "FAILED_OVER";
 }
 
+/** In place of a source cluster, a restored topic names its checkpoint after this prefix. */
+export const restorePrefix = "backup:";
+
+/** True if `ottla backup restore` fills, or has filled, the topic. */
+export function isRestore(mirror: Pick<TopicMirror, "sourceClusterId"> | undefined): boolean {
+  return mirror?.sourceClusterId.startsWith(restorePrefix) ?? false;
+}
+
 export const rehearsalMark = -2;
 export const rehearsalText =
   "nothing is copied during a rehearsal. To end it and discard what was written here, run " +
@@ -100,6 +108,7 @@ export function endsNoteKey(topicId: Uuid): string {
 
 /** For clients whose write is refused. */
 export function readOnlyText(topic: string, mirror: Pick<TopicMirror, "state" | "sourceClusterId">): string {
+  if (isRestore(mirror)) return `topic "${topic}" is read-only until \`ottla backup restore\` has finished`;
   return isCopy(mirror)
     ? `topic "${topic}" is a read-only mirror of cluster ${mirror.sourceClusterId}: write to that cluster, ` +
         "or run `ottla mirror promote` (`ottla mirror failover` if it is gone)"
@@ -128,6 +137,8 @@ export const mirrorSilenceMs = 120_000;
 /** What is wrong with a topic's mirror, and the remedy; null if nothing is. */
 export function mirrorProblem(mirror: TopicMirror, nowMs: number): string | null {
   const isSilent = nowMs - mirror.reportedMs > mirrorSilenceMs;
+  if (isSilent && isReadOnly(mirror) && isRestore(mirror))
+    return "its restore has stopped. Run the same `ottla backup restore` again, or delete the topic";
   if (isSilent && mirror.state === "MIRRORING")
     return (
       "no mirror process is running. Start `ottla mirror run`, or `ottla mirror failover` if the " +

@@ -28,6 +28,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   streams: async () => (await import("./streams/streams.ts")).addStreamsCommands,
   connect: async () => (await import("./connect/connect.ts")).addConnectCommands,
   mirror: async () => (await import("./mirror/mirror.ts")).addMirrorCommands,
+  backup: async () => (await import("./backup/backup.ts")).addBackupCommands,
   cluster: async () => (await import("./cluster/cluster.ts")).addClusterCommands,
   broker: async () => (await import("./cluster/broker.ts")).addBrokerCommands,
   log: async () => (await import("./node/log.ts")).addLogCommands,

@@ -143,6 +143,15 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   "connect plan": ["ottla connect plan connectors/ --check"],
   "connect apply": ["ottla connect apply connectors/"],
 
+  "backup run": ["ottla backup run ./backup", "ottla backup run s3://backups/shop --every 5m --keep 7d"],
+  "backup list": ["ottla backup list s3://backups/shop"],
+  "backup verify": ["ottla backup verify s3://backups/shop --checkpoint 41"],
+  "backup prune": ["ottla backup prune s3://backups/shop --keep 30d --execute"],
+  "backup restore": [
+    "ottla backup restore s3://backups/shop --execute",
+    "ottla backup restore ./backup orders --as orders-old --before 2027-01-04T09:00",
+  ],
+
   "mirror plan": ["ottla mirror plan --from kafka-1:9092"],
   "mirror run": [
     "ottla mirror run --from kafka-1:9092",

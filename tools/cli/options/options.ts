@@ -49,7 +49,7 @@ export function withExecute(command: Command): Command {
 }
 
 /** Throws UsageError if both options are given. */
-export function isExecuted({ execute = false, dryRun = false }: ExecuteOptions): boolean {
+export function isExecuted({ execute = false, dryRun = false }: Partial<ExecuteOptions>): boolean {
   if (execute && dryRun) throw new UsageError("--execute and --dry-run cannot be combined");
   return execute;
 }

@@ -2,7 +2,15 @@
 // change per topic: the partitions' leaders abort the source's open transactions by themselves.
 import { messageOf } from "../../../base/message-of.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
-import { isCopy, isReadOnly, isRehearsal, rehearsalMark, rehearsalText } from "../../../proto/mirror.ts";
+import {
+  isCopy,
+  isReadOnly,
+  isRehearsal,
+  isRestore,
+  rehearsalMark,
+  rehearsalText,
+  type TopicMirror,
+} from "../../../proto/mirror.ts";
 import { offsetsOf, onlineTopics, partitionsOf } from "./ends.ts";
 import {
   alterMirrors,
@@ -18,11 +26,12 @@ const notingMs = 2_000;
 
 /**
  * Without patterns, all copies, and the topics of a rehearsal, which may turn real. A topic that has moved
- * away is included only if a pattern names it.
+ * away, or is being restored from a backup, is included only if a pattern names it.
  */
 export async function planFailover(calls: AdminCalls, patterns: readonly string[]): Promise<Mirrors> {
   const mirrors = await describeMirrors(calls);
-  const isWanted = patterns.length === 0 ? isCopy : isReadOnly;
+  const isWanted = (mirror: TopicMirror): boolean =>
+    patterns.length === 0 ? isCopy(mirror) && !isRestore(mirror) : isReadOnly(mirror);
   return {
     ...mirrors,
     topics: named(mirrors.topics, patterns, "mirrored").filter(

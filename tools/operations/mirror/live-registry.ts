@@ -1,5 +1,6 @@
 // shell: restoring single topics from a backup leaves the target's registry as it is. That is safe as long as
 // each schema id of the source means the same here, which this file checks.
+import type { ClientEnv } from "../../../base/ports/env.ts";
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { batch } from "../../../proto/batch/header.ts";
 import { readRecords } from "../../../proto/batch/read.ts";
@@ -24,8 +25,8 @@ export class LiveRegistry {
     const [targetEnd] = await offsetsOf(ends.target, [partition], "end");
     const logEnds = `${sourceEnd} ${targetEnd}`;
     if (this.#last?.logEnds !== logEnds) {
-      const there = await schemasById(ends, ends.source, sourceEnd!);
-      this.#last = { logEnds, verdict: verdictOn(there, await schemasById(ends, ends.target, targetEnd!)) };
+      const there = await schemasAt(ends.env, ends.source, sourceEnd!);
+      this.#last = { logEnds, verdict: verdictOn(there, await schemasAt(ends.env, ends.target, targetEnd!)) };
     }
     const { verdict } = this.#last;
     return {
@@ -48,18 +49,25 @@ function verdictOn(
   return { action: "conflict", reason };
 }
 
-/** An id outside the default context has its context as a prefix. */
-async function schemasById(
-  { env }: MirrorEnds,
-  calls: AdminCalls,
-  end: number,
+/** The schemas of a cluster whose topic ends at `end`, by id. */
+export function schemasAt(env: ClientEnv, calls: AdminCalls, end: number): Promise<Map<string, string>> {
+  async function* committed(): AsyncGenerator<Uint8Array> {
+    const cursor = new LogCursor(calls, partition, 0, end);
+    for (let one = await cursor.next(); one !== null; one = await cursor.next())
+      if (one.outcome !== "aborted") yield one.bytes;
+  }
+  return schemasIn(env, committed());
+}
+
+/** Takes single batches. An id outside the default context has its context as a prefix. */
+export async function schemasIn(
+  env: ClientEnv,
+  batches: AsyncIterable<Uint8Array>,
 ): Promise<Map<string, string>> {
   const textOf = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString();
   const latest = new Map<string, string>();
-  const cursor = new LogCursor(calls, partition, 0, end);
-  for (let one = await cursor.next(); one !== null; one = await cursor.next()) {
-    const { bytes, outcome } = one;
-    if (outcome === "aborted" || batch.isControl(bytes, 0) || batch.recordCount(bytes, 0) === 0) continue;
+  for await (const bytes of batches) {
+    if (batch.isControl(bytes, 0) || batch.recordCount(bytes, 0) === 0) continue;
     for (const { key, value } of readRecords(bytes, 0, env.codecs)) latest.set(textOf(key), textOf(value));
   }
   return new Map(latest.values().flatMap(schemaIn));

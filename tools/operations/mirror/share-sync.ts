@@ -22,11 +22,15 @@ import { clusterTopics, type MirrorEnds, offsetsOf, partitionsOf, someOf } from 
 import type { GroupSyncOptions, GroupSyncResult } from "./group-sync-types.ts";
 import { matcher } from "./selection.ts";
 
-interface Start extends NewShareGroupOffset {
+/** Where a share group is in one partition. */
+export interface SharePlace extends NewShareGroupOffset {
+  readonly progress?: ShareProgress | undefined;
+}
+
+interface Start extends SharePlace {
   /** The source has no start offset, so this is the start of the log. */
   readonly isAssumed: boolean;
   readonly lag: number | null;
-  readonly progress: ShareProgress | undefined;
 }
 
 /** By group. */
@@ -97,7 +101,7 @@ export async function repeatsOf(
 }
 
 /** From this level on, every broker of the target accepts a partition's progress, and keeps its delays. */
-async function takesProgress(target: AdminCalls): Promise<boolean> {
+export async function takesProgress(target: AdminCalls): Promise<boolean> {
   const features = await describeFeatures(target);
   return features.some(
     ({ name, finalized }) => name === "metadata.version" && (finalized ?? 0) >= progressLevel,
@@ -169,11 +173,11 @@ export async function syncShareGroups(
 }
 
 /** Returns whether any differed. */
-async function copyStarts(
+export async function copyStarts(
   target: AdminCalls,
   id: string,
-  starts: readonly Start[],
-  { limitOf, topicIdOf }: GroupSyncOptions,
+  starts: readonly SharePlace[],
+  { limitOf, topicIdOf }: Pick<GroupSyncOptions, "limitOf" | "topicIdOf">,
 ): Promise<boolean> {
   const here = new Map(
     (await listShareOffsets(target, id)).map((one) => [topicPartitionKey(one), one.offset]),
@@ -200,13 +204,20 @@ async function copyStarts(
 }
 
 /** All unfinished records become available: locks do not move, and the source writes its own dead letters. */
-function limited(start: Start, limit: number): Start {
+export function limited<Place extends SharePlace>(start: Place, limit: number): Place {
   if (start.progress === undefined) return { ...start, offset: Math.min(start.offset, limit) };
   const end = Math.min(start.progress.end, limit);
   const ranges = start.progress.ranges
     .filter(({ first }) => first < end)
     .map((one) => ({ ...one, last: Math.min(one.last, end - 1), state: 0, isHeld: false }));
   return { ...start, offset: ranges[0]?.first ?? end, progress: { end, ranges } };
+}
+
+/** Those that are set on the group itself. */
+export async function shareSettings(calls: AdminCalls, name: string): Promise<Record<string, string>> {
+  const [found] = await describeConfigs(calls, [{ type: "group", name }], {});
+  const own = found!.configs.filter((one) => one.source === "group" && /^(share|errors)\./.test(one.name));
+  return Object.fromEntries(own.flatMap((one) => (one.value === null ? [] : [[one.name, one.value]])));
 }
 
 /** Returns notes about those that were refused. */
@@ -225,13 +236,8 @@ async function copySettings(
       notes.push(`group ${name}: cannot copy ${what}; use \`ottla config set --group\`: ${messageOf(error)}`);
       return null;
     };
-  const settingsAt = async (calls: AdminCalls): Promise<Map<string, string | null>> => {
-    const [found] = await describeConfigs(calls, [subject], {});
-    const own = found!.configs.filter(
-      (one) => one.source === "group" && /^(share|errors)\./.test(one.name) && !isExcluded(one.name),
-    );
-    return new Map(own.map((one) => [one.name, one.value]));
-  };
+  const settingsAt = async (calls: AdminCalls): Promise<Map<string, string>> =>
+    new Map(Object.entries(await shareSettings(calls, name)).filter(([key]) => !isExcluded(key)));
   const both = await Promise.all([settingsAt(source), settingsAt(target)]).catch(noteFor("its settings"));
   if (both === null) return notes;
   const [there, here] = both;

@@ -2,9 +2,11 @@
 // problems of single topics, so that one topic does not hold up the others.
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import { messageOf } from "../../../base/message-of.ts";
+import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { alterConfigs } from "../../../client/admin/config-calls.ts";
 import { createPartitions } from "../../../client/admin/topic-calls.ts";
 import { areDifferentTopics } from "../../../client/cluster/metadata-cache.ts";
+import type { TopicMirror } from "../../../proto/mirror.ts";
 import type { MirrorEnds } from "./ends.ts";
 import { alterMirrors, changeOf, logsInState, tryAlterMirrors } from "./mirror-calls.ts";
 import type { Selection } from "./selection.ts";
@@ -32,17 +34,26 @@ export async function startTopics(ends: MirrorEnds, survey: Survey, selection: S
       return changeOf(one.target!, { ...newMirror(one, survey), sinceMs, caughtUpMs: sinceMs });
     }),
   );
-  const problems = await forEachTopic(withAction("adopt"), (one) => adopt(ends, one, survey));
+  const problems = await forEachTopic(withAction("adopt"), async (one) => {
+    await adopt(ends.target, one.target!, newMirror(one, survey));
+  });
   return [...[...uncreated.values(), ...errors.values()].map(messageOf), ...problems, ...awaited.values()];
 }
 
-/** A producer may write after the topic was seen empty, so it is made read-only and checked again. */
-async function adopt({ target }: MirrorEnds, topic: SurveyedTopic, survey: Survey): Promise<void> {
-  const mirror = newMirror(topic, survey);
-  const sealed = { ...topic.target!, mirror: { ...mirror, state: "READ_ONLY", origins: [] } as const };
-  await alterMirrors(target, [changeOf(topic.target!, sealed.mirror)]);
+/**
+ * Makes an empty topic a copy. A producer may write after it was seen empty, so it is made read-only and
+ * checked again. Returns whether it was still empty.
+ */
+export async function adopt(
+  target: AdminCalls,
+  topic: NonNullable<SurveyedTopic["target"]>,
+  mirror: TopicMirror,
+): Promise<boolean> {
+  const sealed = { ...topic, mirror: { ...mirror, state: "READ_ONLY", origins: [] } as const };
+  await alterMirrors(target, [changeOf(topic, sealed.mirror)]);
   const isEmpty = (await logsInState(target, [sealed], "READ_ONLY")).every((log) => log.logEndOffset === 0);
   await alterMirrors(target, [changeOf(sealed, isEmpty ? mirror : { state: "" })]);
+  return isEmpty;
 }
 
 /** True if the topic is mirrored, and the source still has the topic that it was copied from. */

@@ -1,0 +1,202 @@
+// shell: what a checkpoint holds besides records, and whether it may follow the previous one.
+import type { ClientEnv } from "../../../base/ports/env.ts";
+import { zeroUuid } from "../../../base/uuid.ts";
+import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
+import { type TopicPartition, topicPartitionKey } from "../../../client/topic-partition.ts";
+import { rightToListGroups } from "../access/visibility.ts";
+import { aclsOf } from "../mirror/acl-facts.ts";
+import { someOf } from "../mirror/ends.ts";
+import { groupFilter, matcher, type Selection, schemasTopic, whyOnlyByName } from "../mirror/selection.ts";
+import { readSettings } from "../mirror/topic-settings.ts";
+import type { Archive } from "./archive.ts";
+import {
+  type Checkpoint,
+  checkpointsPrefix,
+  checkpointText,
+  type FormerTopic,
+  isTimedId,
+  logFolder,
+  numberOf,
+  type StoredGroup,
+  type StoredTopic,
+} from "./checkpoint.ts";
+import type { Cut } from "./cut.ts";
+import { fittedGroups } from "./source-groups.ts";
+import { newLog, type StoredLog } from "./stored-log.ts";
+
+export interface CutTopic extends Omit<StoredTopic, "partitions"> {
+  readonly partitions: number;
+}
+
+/** Retrying does not help against this error; an operator has to decide. */
+export class OtherSourceError extends Error {}
+
+const isSameTopic =
+  (one: Pick<StoredTopic, "name" | "topicId">) =>
+  (other: typeof one): boolean =>
+    one.name === other.name && one.topicId === other.topicId;
+const identityOf = ({ name, topicId }: Pick<StoredTopic, "name" | "topicId">): string => `${topicId} ${name}`;
+
+/**
+ * Container images give every cluster the same id, also one that has returned with empty disks. Its
+ * checkpoints would hide the real ones from a restore, and then make them expire.
+ */
+export function requireSameSource(url: string, parent: Checkpoint, { source, topics }: Cut): void {
+  const present = new Set(source.topics.map(({ topicId }) => topicId));
+  const known = [...parent.internalIds, ...parent.topics.map(({ topicId }) => topicId)];
+  const last = `${checkpointText(parent.id)} in ${url}`;
+  const override = `add --after ${numberOf(parent.id)}; the old checkpoints then expire as usual`;
+  if (source.clusterId !== parent.clusterId || (known.length > 0 && !known.some((id) => present.has(id)))) {
+    const sign =
+      source.clusterId === parent.clusterId ? "has none of its topics" : `has the id ${source.clusterId}`;
+    throw new OtherSourceError(
+      `${last} is of cluster ${parent.clusterId}, and this cluster ${sign}. If it has lost its data, ` +
+        `restore it first. Then, as for any other cluster, use a new URL, or ${override}`,
+    );
+  }
+  const unselected = new Set(source.topics.map(identityOf)).difference(new Set(topics.map(identityOf)));
+  const dropped = parent.topics.filter((one) => unselected.has(identityOf(one))).map(({ name }) => name);
+  if (dropped.length > 0)
+    throw new OtherSourceError(
+      `${last} has topics that this run does not select: ${someOf(dropped)}. Give each selection its own ` +
+        `URL. To stop backing them up, ${override}`,
+    );
+}
+
+/** A topic whose settings cannot be read keeps those of the previous checkpoint. */
+export async function describeTopics(
+  { hashes }: ClientEnv,
+  calls: AdminCalls,
+  cut: Cut,
+  parent: Checkpoint | null,
+): Promise<{ topics: CutTopic[]; problems: string[] }> {
+  const read = await readSettings(
+    calls,
+    cut.topics.map(({ name }) => name),
+  );
+  const topics = cut.topics.map((topic): CutTopic => {
+    const { name, topicId, replicationFactor, epochs } = topic;
+    const found = read.get(name)!;
+    const settings =
+      found instanceof Error
+        ? (parent?.topics.find(isSameTopic(topic))?.settings ?? { values: {}, own: [] })
+        : { values: Object.fromEntries(found.values), own: [...found.own] };
+    // The hash keeps topics apart whose names differ only in case, or at their end.
+    const hash = Buffer.from(hashes.hash("sha256", Buffer.from(identityOf(topic)))).toString("hex");
+    const folder = `${name.slice(0, 100)}.${hash.slice(0, 12)}`;
+    return { name, topicId, folder, replicationFactor, settings, partitions: epochs.length };
+  });
+  const failed = [...read].flatMap(([name, found]) => (found instanceof Error ? [{ name, found }] : []));
+  const problems = [...Map.groupBy(failed, ({ found }) => found.message)].map(
+    ([text, all]) => `the settings of ${someOf(all.map(({ name }) => name))} are old or missing (${text})`,
+  );
+  return { topics, problems };
+}
+
+interface Found {
+  readonly id: string;
+  readonly cut: Cut;
+  readonly topics: readonly CutTopic[];
+  /** By `logFolder`. */
+  readonly logs: ReadonlyMap<string, StoredLog>;
+  readonly problems: readonly string[];
+}
+
+export async function assemble(
+  archive: Archive,
+  calls: AdminCalls,
+  selection: Selection,
+  parent: Checkpoint | null,
+  { id, cut, logs, ...found }: Found,
+): Promise<Checkpoint> {
+  const topics = found.topics.map((topic) => ({
+    ...topic,
+    partitions: Array.from({ length: topic.partitions }, (_, partition) => ({
+      ...(logs.get(logFolder(topic, partition)) ?? newLog(0, 0, cut.takenMs)),
+      undone: cut.partitions.get(topicPartitionKey({ topic: topic.name, partition }))?.undone ?? [],
+    })),
+  }));
+  const byName = new Map(topics.map((topic) => [topic.name, topic]));
+  const endOf = ({ topic, partition }: TopicPartition): number | undefined =>
+    byName.get(topic)?.partitions[partition]?.end;
+  const groups = fittedGroups([...cut.groups, ...unreadGroups(cut, parent, selection)], endOf);
+  const acls = selection.acls ? await aclsOf(calls) : "disabled";
+  const problems = [...found.problems, ...cut.problems];
+  if (acls === "denied")
+    problems.push("it has no ACLs. Allow this login to describe the cluster, or add --no-acls");
+  const hidden = selection.groups.length === 0 ? await rightToListGroups(calls) : null;
+  if (hidden !== null)
+    problems.push(`it may lack groups. Allow this login to ${hidden.join(" ")}, or name them in --groups`);
+  const isEmpty = topics.every(({ name }) => name === schemasTopic && !selection.topics.includes(name));
+  if (isEmpty && (selection.topics.length > 0 || acls === "denied"))
+    problems.push("it has no topics. Check --topics, and which topics this login may see");
+  return {
+    id,
+    takenMs: cut.takenMs,
+    clusterId: cut.source.clusterId,
+    internalIds: cut.source.topics.flatMap((one) =>
+      one.isInternal && one.topicId !== zeroUuid ? one.topicId : [],
+    ),
+    topics,
+    groups,
+    acls: Array.isArray(acls) ? acls : [],
+    formerTopics: await formerTopics(archive, parent, topics),
+    problems,
+    notes: notesOn(cut, groups, selection),
+    lastClean: problems.length === 0 ? numberOf(id) : (parent?.lastClean ?? 0),
+  };
+}
+
+/** The groups that could not be read, as the previous checkpoint has them. */
+function unreadGroups(cut: Cut, parent: Checkpoint | null, selection: Selection): StoredGroup[] {
+  if (parent === null) return [];
+  const read = new Set(cut.groups.map(({ id }) => id));
+  const present = new Set(cut.topics.map(identityOf));
+  const same = new Set(parent.topics.filter((one) => present.has(identityOf(one))).map(({ name }) => name));
+  const isSelected = groupFilter(selection);
+  return parent.groups
+    .filter(({ id }) => isSelected(id) && !read.has(id) && (cut.errors.has(id) || !cut.listsAllGroups))
+    .map((group) => ({ ...group, offsets: group.offsets.filter(({ topic }) => same.has(topic)) }));
+}
+
+/** Forgets those whose last checkpoint has been pruned. */
+async function formerTopics(
+  { store }: Archive,
+  parent: Checkpoint | null,
+  topics: readonly StoredTopic[],
+): Promise<FormerTopic[]> {
+  if (parent === null) return [];
+  const present = new Set(topics.map(identityOf));
+  const number = numberOf(parent.id);
+  const former = [
+    ...parent.formerTopics,
+    ...parent.topics.map(({ name, topicId }) => ({ name, topicId, number })),
+  ].filter((one) => !present.has(identityOf(one)));
+  if (former.length === 0) return former;
+  const { objects } = await store.list({ prefix: checkpointsPrefix });
+  const oldest = objects.map(({ key }) => key.slice(checkpointsPrefix.length)).find(isTimedId);
+  return former.filter((one) => oldest === undefined || one.number >= numberOf(oldest));
+}
+
+function notesOn({ source, topics }: Cut, groups: readonly StoredGroup[], selection: Selection): string[] {
+  const names = source.topics.map(({ name }) => name);
+  const selected = new Set(topics.map(({ name }) => name));
+  const isWanted = matcher(selection.topics.length === 0 ? [".*"] : selection.topics);
+  const isExcluded = matcher(selection.excludeTopics);
+  const unnamed = names.filter(
+    (name) => isWanted(name) && !isExcluded(name) && !selected.has(name) && !name.startsWith("__"),
+  );
+  const repeating = groups.filter((one) => one.isShare && one.offsets.some(({ progress }) => !progress));
+  return [
+    ...unnamed.map((name) => `topic ${name} is included only if --topics names it: ${whyOnlyByName(name)}`),
+    ...selection.topics
+      .filter((pattern) => !names.some(matcher([pattern])))
+      .map((pattern) => `--topics ${pattern} matches no topic that this login may see`),
+    ...(repeating.length > 0
+      ? [
+          "after a restore, these share groups repeat everything from their oldest unfinished record on: " +
+            someOf(repeating.map(({ id }) => id)),
+        ]
+      : []),
+  ];
+}

@@ -1,0 +1,333 @@
+// shell: compares a checkpoint with a cluster, and decides what a restore would do. It changes nothing.
+import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
+import { tryDescribeGroups } from "../../../client/admin/group-calls.ts";
+import { walkBatches } from "../../../proto/batch/walk.ts";
+import { isCopy, isReadOnly, isRestore, restorePrefix } from "../../../proto/mirror.ts";
+import type { Acl } from "../../../proto/security/acl.ts";
+import { aclsOf } from "../mirror/acl-facts.ts";
+import { partOf } from "../mirror/acl-patterns.ts";
+import { coversTopic } from "../mirror/acl-sync.ts";
+import { clusterTopics, offsetSums, someOf } from "../mirror/ends.ts";
+import { schemasAt, schemasIn } from "../mirror/live-registry.ts";
+import { describeMirrors } from "../mirror/mirror-calls.ts";
+import { groupFilter, matcher, type Selection, schemasTopic } from "../mirror/selection.ts";
+import { takesProgress } from "../mirror/share-sync.ts";
+import type { SurveyedTopic } from "../mirror/survey.ts";
+import { type CopiedSettings, copiedSettings } from "../mirror/topic-settings.ts";
+import { type Archive, Damage, placeOf } from "./archive.ts";
+import {
+  type Checkpoint,
+  checkpointText,
+  numberOf,
+  type StoredGroup,
+  type StoredTopic,
+  settingsOf,
+} from "./checkpoint.ts";
+import {
+  type CheckpointChoice,
+  chosenId,
+  deletedTopics,
+  newestWith,
+  requireCheckpoint,
+} from "./choose-checkpoint.ts";
+
+export interface RestoreEnds {
+  readonly archive: Archive;
+  readonly target: AdminCalls;
+  /** Returns why the target cannot use this topic setting, or null. */
+  whyNotSetting(name: string, value: string): string | null;
+}
+
+export interface RestoreRequest extends CheckpointChoice {
+  /** ACLs are restored only if `acls` is set. A replication factor of -1 keeps the topic's own. */
+  readonly selection: Selection;
+  /** Another name for the one selected topic. */
+  readonly newName?: string | undefined;
+}
+
+/**
+ * create: the cluster lacks it. adopt: it has an empty topic of that name. resume: a restore of it has
+ * stopped. restart: so has one from another checkpoint, which is discarded. done: it has been restored.
+ */
+export type RestoreAction = "create" | "adopt" | "resume" | "restart" | "done" | "conflict";
+
+export interface PlannedTopic {
+  /** Its name in the cluster. */
+  readonly name: string;
+  readonly action: RestoreAction;
+  readonly stored: StoredTopic;
+  readonly present: SurveyedTopic["target"];
+  readonly replicationFactor: number;
+  readonly settings: CopiedSettings;
+}
+
+export interface RestorePlan {
+  readonly checkpoint: Checkpoint;
+  readonly topics: readonly PlannedTopic[];
+  /** With only their offsets in the topics that remain to be restored, under the new names. */
+  readonly groups: readonly StoredGroup[];
+  /** Those that the cluster lacks. */
+  readonly acls: readonly Acl[];
+  /** How the checkpoint is incomplete or inconsistent. */
+  readonly problems: readonly string[];
+  readonly notes: readonly string[];
+  /** Nothing is restored while there are any. */
+  readonly conflicts: readonly string[];
+}
+
+type Present = ReadonlyMap<string, NonNullable<SurveyedTopic["target"]>>;
+
+const replicationSettings = ["min.insync.replicas", "unclean.leader.election.enable"];
+
+export async function planRestore(ends: RestoreEnds, request: RestoreRequest): Promise<RestorePlan> {
+  const { archive, target } = ends;
+  const { selection, newName } = request;
+  const ids = await archive.requireIds();
+  const cluster = await clusterTopics(target);
+  const mirrors = await describeMirrors(target);
+  const present: Present = new Map([
+    ...cluster.topics,
+    ...mirrors.topics.map((one) => [one.name, one] as const),
+  ]);
+  const checkpoint = await findCheckpoint(archive, ids, request, present);
+  const selected = selectedTopics(checkpoint, request);
+  const nameOf = ({ name }: StoredTopic): string =>
+    newName !== undefined && name === selected[0]!.name ? newName : name;
+  const sums = await offsetSums(
+    target,
+    selected.flatMap((one) => present.get(nameOf(one)) ?? []),
+    "end",
+  );
+  const notes = [...checkpoint.notes];
+  const conflicts: string[] = [];
+  const topics: PlannedTopic[] = [];
+  for (const stored of selected) {
+    const name = nameOf(stored);
+    const action = actionFor(checkpoint, stored, present.get(name), sums.get(name) === 0);
+    if (name === schemasTopic && action === "conflict") {
+      const problem = await registryProblem(ends, stored, sums.get(name)!);
+      if (problem === null) notes.push("the registry stays as it is: it has all of the checkpoint's schemas");
+      else conflicts.push(problem);
+      continue;
+    }
+    const layout = layoutOf(ends, stored, selection, cluster.addresses.length);
+    topics.push({ name, action, stored, present: present.get(name), ...layout });
+  }
+  const taken = topics.filter(({ action }) => action === "conflict").map(({ name }) => name);
+  if (taken.length > 0)
+    conflicts.push(
+      `this cluster has other topics named ${someOf(taken, 10)}. Add them to --exclude-topics, or restore ` +
+        "each under another name with --as",
+    );
+  const pending = topics.filter(({ action }) => action !== "done" && action !== "conflict");
+  const groups = groupsOf(checkpoint, pending, selection);
+  conflicts.push(...(await readersOf(target, groups)));
+  const { acls, ...ofAcls } = await planAcls(target, checkpoint, topics, selection);
+  if (
+    groups.some(({ offsets }) => offsets.some(({ progress }) => progress)) &&
+    !(await takesProgress(target))
+  )
+    notes.push("share groups will repeat finished records, unless you run `ottla cluster upgrade` first");
+  const deleted = selection.topics.length === 0 ? deletedTopics(checkpoint, ids) : [];
+  if (deleted.length > 0)
+    notes.push(
+      "deleted topics are in older checkpoints, and can be restored by name: " +
+        someOf(deleted.map(({ name, number }) => `${name} (${number})`)),
+    );
+  const left = pending.flatMap(({ name, settings }) => settings.left.map((text) => ({ name, text })));
+  for (const [text, all] of Map.groupBy(left, (one) => one.text))
+    notes.push(`not restored: ${text} (${someOf(all.map(({ name }) => name))})`);
+  return {
+    checkpoint,
+    topics,
+    groups,
+    acls,
+    problems: problemsOf(checkpoint, ids),
+    notes: [...notes, ...ofAcls.notes],
+    conflicts: [...conflicts, ...ofAcls.conflicts],
+  };
+}
+
+export function problemsOf({ problems, lastClean }: Checkpoint, ids: readonly string[]): string[] {
+  const clean = ids.findLast((id) => numberOf(id) === lastClean);
+  if (problems.length === 0 || clean === undefined) return [...problems];
+  return [...problems, `the last one without problems is ${checkpointText(clean)}`];
+}
+
+/** Unless the request names a checkpoint, a restore that has stopped continues with its own. */
+async function findCheckpoint(
+  archive: Archive,
+  ids: readonly string[],
+  request: RestoreRequest,
+  present: Present,
+): Promise<Checkpoint> {
+  const { topics: patterns, excludeTopics } = request.selection;
+  if (request.number !== undefined || request.beforeMs !== undefined)
+    return await requireCheckpoint(archive, chosenId(ids, request));
+  const isNamed = matcher(request.newName === undefined ? patterns : [request.newName]);
+  const isExcluded = matcher(excludeTopics);
+  const restored = [...present.values()].filter(
+    ({ name, mirror }) => isRestore(mirror) && !isExcluded(name) && (patterns.length === 0 || isNamed(name)),
+  );
+  const unfinished = restored.find(({ mirror }) => isReadOnly(mirror));
+  const id = unfinished?.mirror?.sourceClusterId.slice(restorePrefix.length);
+  if (id === undefined) return await newestWith(archive, ids, patterns);
+  if (ids.includes(id)) return await requireCheckpoint(archive, id);
+  throw new Error(
+    `topic ${unfinished!.name} is partly restored from ${checkpointText(id)}, which ${archive.store.url} ` +
+      "does not have. Check the URL, or discard what it has so far with --checkpoint " +
+      `${numberOf(ids.at(-1)!)}`,
+  );
+}
+
+/** The schemas come along, and last. */
+function selectedTopics({ id, topics }: Checkpoint, { selection, newName }: RestoreRequest): StoredTopic[] {
+  const patterns = selection.topics;
+  const unused = patterns.find((pattern) => !topics.some(({ name }) => matcher([pattern])(name)));
+  if (unused !== undefined)
+    throw new Error(
+      `${checkpointText(id)} has no topic "${unused}"; see \`ottla backup restore\` without names`,
+    );
+  const isNamed = matcher(patterns);
+  const isExcluded = matcher(selection.excludeTopics);
+  const included = topics.filter(({ name }) => !isExcluded(name));
+  const named = included.filter(({ name }) => patterns.length === 0 || isNamed(name));
+  if (newName !== undefined && (named.length !== 1 || patterns.length === 0))
+    throw new Error("--as needs the name of exactly one topic");
+  const schemas = included.find(({ name, partitions }) => name === schemasTopic && partitions[0]!.end > 0);
+  if (newName !== undefined && named[0] === schemas) return named;
+  return [...named.filter(({ name }) => name !== schemasTopic), ...(schemas === undefined ? [] : [schemas])];
+}
+
+function actionFor(
+  { id }: Checkpoint,
+  stored: StoredTopic,
+  present: SurveyedTopic["target"],
+  isEmpty: boolean,
+): RestoreAction {
+  if (present === undefined) return "create";
+  const { mirror } = present;
+  if (isRestore(mirror)) {
+    const isSame = mirror!.sourceClusterId === restorePrefix + id && mirror!.sourceTopicId === stored.topicId;
+    if (isCopy(mirror)) return isSame ? "resume" : "restart";
+    if (isSame && !isReadOnly(mirror)) return "done";
+  } else if (isReadOnly(mirror)) return "conflict";
+  return isEmpty && present.partitions <= stored.partitions.length ? "adopt" : "conflict";
+}
+
+/** A topic keeps its replication settings only together with its number of replicas. */
+function layoutOf(
+  { whyNotSetting }: RestoreEnds,
+  stored: StoredTopic,
+  selection: Selection,
+  brokers: number,
+): Pick<PlannedTopic, "replicationFactor" | "settings"> {
+  const wanted = selection.replicationFactor;
+  const replicationFactor = wanted > 0 ? wanted : Math.min(stored.replicationFactor, brokers);
+  const all = settingsOf(stored);
+  const isExcluded = matcher(selection.excludeSettings);
+  const kept = replicationSettings.filter(
+    (name) => all.own.has(name) && !isExcluded(name) && replicationFactor >= stored.replicationFactor,
+  );
+  const excludeSettings = [...selection.excludeSettings, ...kept];
+  const { values, own, left } = copiedSettings(all, { ...selection, excludeSettings }, whyNotSetting);
+  const settings = {
+    values: new Map([...values, ...kept.map((name) => [name, all.values.get(name)!] as const)]),
+    own: own.union(new Set(kept)),
+    left,
+  };
+  return { replicationFactor, settings };
+}
+
+/** Null if each schema id of the checkpoint means the same in the cluster's registry. */
+async function registryProblem(
+  { archive, target }: RestoreEnds,
+  stored: StoredTopic,
+  end: number,
+): Promise<string | null> {
+  const place = placeOf(stored, 0);
+  const remedy = `add --exclude-topics ${schemasTopic}`;
+  async function* batches(): AsyncGenerator<Uint8Array> {
+    for await (const span of archive.walk(place, stored.partitions[0]!)) {
+      if (!(span instanceof Damage) && span.level > 0) continue;
+      const bytes = span instanceof Damage ? span : await archive.batches(place, span);
+      if (bytes instanceof Damage)
+        throw new Error(`${bytes.message}. To restore without comparing schemas, ${remedy}`);
+      for (const { at, byteLength } of walkBatches(bytes)) yield bytes.subarray(at, at + byteLength);
+    }
+  }
+  const there = await schemasIn(archive.env, batches());
+  const here = await schemasAt(archive.env, target, end);
+  const differing = [...there.keys()].filter((id) => here.get(id) !== there.get(id));
+  if (differing.length === 0) return null;
+  return (
+    `this cluster's registry lacks the checkpoint's schemas with the ids ${someOf(differing)}, or has ` +
+    `others under these ids. If the topics do not use them, ${remedy}. If they do, restore into an empty ` +
+    "cluster, from which `ottla schemas export` and `import` can copy them"
+  );
+}
+
+function groupsOf(
+  { groups }: Checkpoint,
+  topics: readonly PlannedTopic[],
+  selection: Selection,
+): StoredGroup[] {
+  const names = new Map(topics.map(({ name, stored }) => [stored.name, name]));
+  const isSelected = groupFilter(selection);
+  return groups.flatMap((group) => {
+    const offsets = group.offsets.flatMap((one) =>
+      names.has(one.topic) ? [{ ...one, topic: names.get(one.topic)! }] : [],
+    );
+    const hasOnlySettings = group.offsets.length === 0 && selection.topics.length === 0 && topics.length > 0;
+    return isSelected(group.id) && (offsets.length > 0 || hasOnlySettings) ? [{ ...group, offsets }] : [];
+  });
+}
+
+/** A consumer that keeps running would take its place in the topic before its offsets are back. */
+async function readersOf(target: AdminCalls, groups: readonly StoredGroup[]): Promise<string[]> {
+  const described = await tryDescribeGroups(
+    target,
+    groups.map(({ id }) => id),
+  );
+  const active = groups.filter(({ id, isShare, offsets }) => {
+    const group = described.get(id)!;
+    if (group instanceof Error || offsets.length === 0) return false;
+    const topics = new Set(offsets.map(({ topic }) => topic));
+    return group.members.some((one) => isShare || one.subscribedTopics.some((name) => topics.has(name)));
+  });
+  return active.length === 0 ? [] : [stopGroupsText(active.map(({ id }) => id))];
+}
+
+export function stopGroupsText(ids: readonly string[]): string {
+  return (
+    `these groups have members, so their offsets cannot be restored: ${someOf(ids, 10)}. Stop their ` +
+    "consumers until the restore is done. Only a group that will not read these topics belongs in " +
+    "--exclude-groups"
+  );
+}
+
+/** ACLs return only on request, because some may have been revoked since. */
+async function planAcls(
+  target: AdminCalls,
+  checkpoint: Checkpoint,
+  topics: readonly PlannedTopic[],
+  selection: Selection,
+): Promise<{ acls: Acl[]; notes: string[]; conflicts: string[] }> {
+  const names = topics.map(({ stored }) => stored.name).filter((name) => name !== schemasTopic);
+  const stored = checkpoint.acls.filter((acl) => selection.topics.length === 0 || coversTopic(acl, names));
+  const none = { acls: [], notes: [], conflicts: [] };
+  if (stored.length === 0) return none;
+  const here = await aclsOf(target);
+  if (typeof here === "string") {
+    const reason = here === "disabled" ? "this cluster has no authorizer" : "this login may not list ACLs";
+    const text = `the checkpoint has ACLs, but ${reason}`;
+    return selection.acls
+      ? { ...none, conflicts: [`${text}. Fix that, or leave out --acls`] }
+      : { ...none, notes: [text] };
+  }
+  const isHere = partOf(here);
+  const acls = stored.filter((acl) => !isHere(acl));
+  if (selection.acls || acls.length === 0) return { ...none, acls };
+  const text = `ACLs that this cluster lacks: ${acls.length}. --acls restores them, even if revoked since`;
+  return { ...none, notes: [text] };
+}
