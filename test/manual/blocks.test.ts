@@ -21,7 +21,7 @@ import {
 const reasons = new Map([
   ["containers", /docker|kubectl|helm|Container|--http localhost:8081/],
   ["root", /systemctl|useradd|mount |\[Service\]/],
-  ["internet", /npm (ci|install)|https:\/\/\w+\.example\.com/],
+  ["internet", /npm (ci|install)|https:\/\/\w+\.example\.com|s3:\/\//],
   ["benchmark", /ottla bench|bench\/|soak|-speed\.ts/],
   ["terminal", /--ask-password/],
   ["synopsis", /^sh\n.*ottla .*\b(GROUP|ID)\b/s],
