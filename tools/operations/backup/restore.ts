@@ -44,7 +44,8 @@ export interface RestoreResult {
   readonly skipped: readonly Damage[];
 }
 
-const partitionsAtOnce = 8;
+/** Each holds two loads. Eight take more than 250 MB of resident memory with S3. */
+const partitionsAtOnce = 4;
 const topicsAtOnce = 16;
 const progressMs = 3_000;
 const progressesPerReport = 10;

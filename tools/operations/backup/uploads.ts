@@ -1,7 +1,7 @@
 // shell: the uploads in flight. They are bounded together, so a slow store slows the reading down.
 import { asError } from "../../../client/errors.ts";
 
-const bytesMax = 24 * 1024 * 1024;
+const bytesMax = 16 * 1024 * 1024;
 const atOnceMax = 32;
 
 export class Uploads {

@@ -52,7 +52,7 @@ export interface RoundResult {
   readonly addedBytes: number;
 }
 
-const defaultSizes = { fetchBytes: 4 * 1024 * 1024, recopyBytesMin: 8 * 1024 * 1024, draftMs: 30_000 };
+const defaultSizes = { fetchBytes: 2 * 1024 * 1024, recopyBytesMin: 8 * 1024 * 1024, draftMs: 30_000 };
 const passesMax = 4;
 const patienceMs = 30_000;
 
