@@ -25,7 +25,7 @@ export interface MirrorShape {
   readonly isBuilt: boolean;
 }
 
-interface Backlog {
+export interface Backlog {
   readonly topic: string;
   readonly partitions: number;
   readonly records: number;
@@ -34,7 +34,7 @@ interface Backlog {
 /** The bootstrap addresses of the source and the target. */
 type Ends = Readonly<Record<"from" | "to", string>>;
 
-const valueBytes = 1_000;
+export const valueBytes = 1_000;
 /** About what fits in the default batch of Kafka's producer. */
 const batchRecords = 16;
 /** The rate leaves out this share of the records, and with it the startup and most JIT compilation. */
@@ -86,7 +86,8 @@ export async function measureMirror(
   return [...rows, ...promotion];
 }
 
-async function fill(admin: Admin, bootstrap: string, { topic, partitions, records }: Backlog): Promise<void> {
+export async function fill(admin: Admin, bootstrap: string, backlog: Backlog): Promise<void> {
+  const { topic, partitions, records } = backlog;
   await admin.createTopics([{ name: topic, partitions, replicationFactor: 1 }]);
   await admin.waitForTopic(topic, { timeoutMs: stallMs });
   await using producer = new Producer({ bootstrap, batchBytes: 16_384 });
@@ -159,7 +160,7 @@ interface Sample {
 }
 
 /** Samples the target whenever it has grown, until it has all records. */
-async function watchCopy(copier: Child, { to }: Ends, backlog: Backlog): Promise<Sample[]> {
+export async function watchCopy(copier: Child, { to }: Ends, backlog: Backlog): Promise<Sample[]> {
   await using admin = new Admin({ bootstrap: to });
   let last = { atMs: performance.now(), records: 0 };
   const samples: Sample[] = [];
