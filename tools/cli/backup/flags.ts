@@ -80,7 +80,7 @@ export async function withArchive<T>(
   const onRetry = (message: string): void => {
     if (performance.now() - warnedMs < warningMs) return;
     warnedMs = performance.now();
-    onWarning(message);
+    onWarning(`${message} Retrying.`);
   };
   const options = {
     env,
