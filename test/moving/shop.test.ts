@@ -16,7 +16,10 @@ import {
   type Analytics,
   type Billing,
   Checkout,
+  compactedOffsets,
+  compactStock,
   compileBilling,
+  kafkaSettings,
   orderSchema,
   orders,
   placeOf,
@@ -25,6 +28,7 @@ import {
   sales,
   sold,
   startAnalytics,
+  stockOffsets,
 } from "./shop.ts";
 
 const missing = await kafkaLibs().then(
@@ -33,15 +37,6 @@ const missing = await kafkaLibs().then(
 );
 const timeout = 180_000;
 const polling = { timeout: 90_000, interval: 250 };
-const kafkaSettings = {
-  "default.replication.factor": "3",
-  "min.insync.replicas": "2",
-  "group.initial.rebalance.delay.ms": "0",
-  "offsets.topic.num.partitions": "3",
-  "transaction.state.log.num.partitions": "3",
-  "log.cleaner.backoff.ms": "500",
-  "log.cleaner.dedupe.buffer.size": "4194304",
-};
 
 const folder = suiteFolder();
 const stack = new AsyncDisposableStack();
@@ -98,31 +93,6 @@ async function startClusters(): Promise<void> {
   await until("the registry is up", isUp, { retriesErrors: true, intervalMs: 250, state: registry.output });
 }
 
-/** Leaves gaps within and between batches. Later records are too young to compact at either end. */
-async function compactStock(): Promise<void> {
-  const configs = {
-    "cleanup.policy": "compact",
-    "min.cleanable.dirty.ratio": 0,
-    "min.compaction.lag.ms": 3_600_000,
-  };
-  await source.createTopics([{ name: "stock", partitions: 1, configs }]);
-  await using producer = new Producer({ ...oldSite, compression: "lz4" });
-  // The next record with a current timestamp rolls the segment.
-  const timestamp = Date.now() - 30 * 86_400_000;
-  for (let round = 0; round < 10; round++) {
-    const keys = ["tea", round % 2 === 0 ? "milk" : `rarity-${round}`, "coffee"];
-    await Promise.all(
-      keys.map((key) => producer.send({ topic: "stock", key, value: `${round}`, timestamp })),
-    );
-  }
-  await producer.send({ topic: "stock", key: "sugar", value: "1" });
-  await expect.poll(() => stockOffsets(oldSite), polling).toEqual(compactedOffsets);
-}
-
-const compactedOffsets = [4, 10, 16, 22, 25, 27, 28, 29, 30];
-const stockOffsets = async (site: Site): Promise<number[]> =>
-  (await readAll(site, topic("stock"))).map(({ offset }) => offset).filter((offset) => offset <= 30);
-
 async function deleteClicks(before: number): Promise<void> {
   await analytics.caughtUp();
   await source.deleteRecords([{ topic: "clicks", partition: 0, before }]);
@@ -160,7 +130,7 @@ describe("a shop that moves from Apache Kafka", { ...skipWhen(missing), timeout 
 
   it("runs on Kafka, with compacted and deleted records", async () => {
     await source.createTopics(["orders", "clicks", "sold"].map((name) => ({ name, partitions: 3 })));
-    [bill] = await Promise.all([compileBilling(folder), compactStock()]);
+    [bill] = await Promise.all([compileBilling(folder), compactStock(oldSite, source)]);
     checkout = stack.use(new Checkout(oldSite, "old"));
     analytics = stack.use(await startAnalytics(oldSite));
     streams = stack.use(await startSales(oldSite, "old"));

@@ -3,9 +3,10 @@ import { execFile } from "node:child_process";
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
+import { isDeepStrictEqual, promisify } from "node:util";
 import kafkajs from "kafkajs";
 import {
+  type Admin,
   type AnyTopic,
   ClientError,
   Consumer,
@@ -25,6 +26,16 @@ export interface Site {
   /** Ottla's brokers announce their own. */
   readonly schemaRegistry?: string;
 }
+
+export const kafkaSettings = {
+  "default.replication.factor": "3",
+  "min.insync.replicas": "2",
+  "group.initial.rebalance.delay.ms": "0",
+  "offsets.topic.num.partitions": "3",
+  "transaction.state.log.num.partitions": "3",
+  "log.cleaner.backoff.ms": "500",
+  "log.cleaner.dedupe.buffer.size": "4194304",
+};
 
 export const orderSchema = {
   type: "record",
@@ -54,6 +65,36 @@ export async function readAll<T extends AnyTopic>(
   const records = await Array.fromAsync(consumer.range({ topic: from }));
   return records.sort((a, b) => a.partition - b.partition || a.offset - b.offset);
 }
+
+/** Leaves gaps within and between batches. Later records are too young to compact at either end. */
+export async function compactStock(site: Site, admin: Admin): Promise<void> {
+  const configs = {
+    "cleanup.policy": "compact",
+    "min.cleanable.dirty.ratio": 0,
+    "min.compaction.lag.ms": 3_600_000,
+  };
+  await admin.createTopics([{ name: "stock", partitions: 1, configs }]);
+  await using producer = new Producer({ ...site, compression: "lz4" });
+  // The next record with a current timestamp rolls the segment.
+  const timestamp = Date.now() - 30 * 86_400_000;
+  for (let round = 0; round < 10; round++) {
+    const keys = ["tea", round % 2 === 0 ? "milk" : `rarity-${round}`, "coffee"];
+    await Promise.all(
+      keys.map((key) => producer.send({ topic: "stock", key, value: `${round}`, timestamp })),
+    );
+  }
+  await producer.send({ topic: "stock", key: "sugar", value: "1" });
+  const isCompacted = async () => isDeepStrictEqual(await stockOffsets(site), compactedOffsets);
+  await until("the stock is compacted", isCompacted, {
+    timeoutMs: 90_000,
+    intervalMs: 250,
+    retriesErrors: true,
+  });
+}
+
+export const compactedOffsets = [4, 10, 16, 22, 25, 27, 28, 29, 30];
+export const stockOffsets = async (site: Site): Promise<number[]> =>
+  (await readAll(site, topic("stock"))).map(({ offset }) => offset).filter((offset) => offset <= 30);
 
 /** Writes orders, stock and clicks until it is stopped. It aborts every third transaction. */
 export class Checkout implements AsyncDisposable {

@@ -1,7 +1,7 @@
 // test: follows CI's plan within its time. Parts that failed last time and the fixed list always run. The
 // others share what is left of the hour, and are deferred when it is over, so a slow machine runs less
 // instead of failing.
-import type { Part } from "./parts.ts";
+import type { Part } from "./part.ts";
 import type { Plan } from "./schedule.ts";
 
 const lastStartMinute = 55;

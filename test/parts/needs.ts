@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../support/tidy/source-tree.ts";
-import type { Need } from "./parts.ts";
+import type { Need } from "./part.ts";
 import { runInGroup } from "./process-group.ts";
 
 type Variables = Record<string, string>;

@@ -2,6 +2,8 @@
 // to `npm test`. schedule.ts says when CI runs each part.
 import { globSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { connectParts } from "./connect-parts.ts";
+import type { Part } from "./part.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -10,40 +12,6 @@ export const runFiles = [process.execPath, "test/parts/run-files.ts"] as const;
 
 /** Names the one kind of cluster on which a part runs the tests of test/conformance/cluster-kinds.ts. */
 export const clusterKindVariable = "OTTLA_CLUSTER_KIND";
-
-/** The packed package, or software that deploy/ci/prepare.sh installs. */
-export type Need =
-  | "package"
-  | "kcat"
-  | "clients"
-  | "java"
-  | "kafka"
-  | "go"
-  | "disk-faults"
-  | "systemd"
-  | "helm"
-  | "actionlint"
-  | "kubernetes"
-  | "prometheus"
-  | "containers"
-  | "databases"
-  | "redis"
-  | "servers"
-  | "chromium";
-
-export interface Part {
-  readonly name: string;
-  readonly about: string;
-  /** Globs of test files, for vitest. */
-  readonly files?: readonly string[];
-  /** A command instead of test files. It counts as one test. */
-  readonly command?: readonly string[];
-  readonly needs: readonly Need[];
-  /** Prefixes of the paths that it tests. reach.ts adds everything that they and its tests load. */
-  readonly covers: readonly string[];
-  /** Matches the paths of a feature's sources, if they are spread over many folders. */
-  readonly subject?: RegExp;
-}
 
 /** Tests of the same kind as those of `npm test`, which would double its time. */
 export const componentTests: readonly string[] = [
@@ -59,6 +27,7 @@ export const componentTests: readonly string[] = [
   "streams/{operators/delayed-results,operators/joined-windows,queries/cluster-queries}.test.ts",
   "test/schemas/{protobuf,streams-driver,transfer}.test.ts",
   "test/{handlers,mirror}/*.test.ts",
+  "test/backup/!(shop|*.process).test.ts",
   "test/broker/!(cut-off-broker).test.ts",
   "test/{console/build,contracts/network,parts/{git,main,reach,schedule},security/{metadata,quotas}}.test.ts",
   "test/scenarios/{aging,raft-random,recreated-topic,virtual-raft}.test.ts",
@@ -212,55 +181,7 @@ export const parts: readonly Part[] = [
     needs: [],
     covers: ["streams/", "client/"],
   },
-  {
-    name: "connect",
-    about: "connectors of databases and S3 whose workers and brokers are killed; workers that come and go",
-    files: ["test/process/connect-*.test.ts"],
-    needs: ["databases", "servers"],
-    covers: ["test/connect/servers/", "connect/", "client/"],
-  },
-  {
-    name: "connect-workers",
-    about: "Connect workers on a cluster: tasks, errors, settings, guards, data of the last release",
-    files: ["{tools/cli,connect}/**/*.cluster.test.ts"],
-    needs: [],
-    covers: ["connect/", "tools/cli/connect/"],
-  },
-  {
-    name: "connectors",
-    about: "each connector against its real server, also after an upgrade from the last release",
-    files: ["{connect,test/contracts}/**/*.server.test.ts", "test/connect/upgrade.test.ts"],
-    needs: ["databases", "servers"],
-    covers: ["connect/", "test/connect/", "base/real/s3-sdk.ts", "base/real/s3-store.ts"],
-  },
-  {
-    name: "pairs",
-    about: "every source with every sink, and a SQL copy of a column that changes from any type to any other",
-    files: ["test/connect/every-pair/*.test.ts", "test/connect/type-pairs.test.ts"],
-    needs: ["databases", "servers"],
-    covers: ["connect/connectors/", "test/connect/every-pair/"],
-  },
-  {
-    name: "routine-work",
-    about: "generated migrations and maintenance under load, after which each reader must agree with SQL",
-    files: ["test/connect/routine-work/*.test.ts"],
-    needs: ["databases"],
-    covers: ["connect/connectors/postgres-changes/", "connect/task/"],
-  },
-  {
-    name: "postgres-18",
-    about: "the tests of postgres-changes, routine work included, against PostgreSQL 18",
-    command: ["bash", "test/connect/on-postgres-18.sh"],
-    needs: ["databases", "servers"],
-    covers: ["connect/connectors/postgres-changes/", "test/connect/routine-work/"],
-  },
-  {
-    name: "connect-manual",
-    about: "the tutorial and Connect's manual, from the packed package, and examples/connect",
-    files: ["test/connect/manual/{manual,tutorial}.test.ts", "test/connect/examples.test.ts"],
-    needs: ["package", "databases", "servers"],
-    covers: ["docs/tutorial.md", "docs/guide/connect/", "examples/connect/", "tools/cli/connect/"],
-  },
+  ...connectParts,
   {
     name: "samples",
     about: "the samples of the README and the guides, from the packed package",
@@ -281,20 +202,6 @@ export const parts: readonly Part[] = [
     files: ["test/site/*.test.ts"],
     needs: ["chromium"],
     covers: ["docs/"],
-  },
-  {
-    name: "type-matrix",
-    about: "every column type, from each source through each converter into each sink",
-    files: ["test/connect/type-matrix/*.test.ts"],
-    needs: ["databases", "servers"],
-    covers: ["connect/", "test/connect/"],
-  },
-  {
-    name: "contract",
-    about: "the contract suite for every connector: stops, kills, outages and refusals on real servers",
-    files: ["connect/**/*.contract.test.ts"],
-    needs: ["databases", "servers"],
-    covers: ["test/connect/servers/", "connect/"],
   },
   {
     name: "transactions",
@@ -464,6 +371,24 @@ export const parts: readonly Part[] = [
       "test/moving/",
     ],
     subject: /mirror|copied-offsets|adopt/,
+  },
+  {
+    name: "backup",
+    about: "a live shop on Ottla and on Apache Kafka is backed up to S3, lost and restored; the commands",
+    files: ["test/backup/{shop,*.process}.test.ts"],
+    needs: ["kcat", "kafka", "servers"],
+    covers: [
+      "tools/operations/backup/",
+      "tools/cli/backup/",
+      "base/retrying-store.ts",
+      "base/real/folder-store.ts",
+      "base/real/open-store.ts",
+      "base/real/s3-sdk.ts",
+      "base/real/s3-store.ts",
+      "cluster/replication/mirror-appends.ts",
+      "test/backup/",
+    ],
+    subject: /\bbackup\b|\b(object|folder|open|retrying|s3)-store\b/,
   },
   {
     name: "consensus",

@@ -5,7 +5,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { root } from "../support/tidy/source-tree.ts";
 import { projectFiles } from "./git.ts";
-import { filesOf, type Part } from "./parts.ts";
+import type { Part } from "./part.ts";
+import { filesOf } from "./parts.ts";
 
 /** These affect every part, but none in particular. */
 const common = /^(package(-lock)?\.json|tsconfig.*\.json|vitest\.config\.ts|test\/parts\/|deploy\/ci\/)/;

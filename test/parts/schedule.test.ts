@@ -2,7 +2,8 @@
 import { describe, expect, it } from "vitest";
 import { follow } from "./follow.ts";
 import { type History, newHistory } from "./history.ts";
-import { type Part, parts } from "./parts.ts";
+import type { Part } from "./part.ts";
+import { parts } from "./parts.ts";
 import type { PartResult } from "./report.ts";
 import { type Clone, fixedList, historyAfter, planOf, sets } from "./schedule.ts";
 

@@ -2,7 +2,8 @@
 // takes about 32 minutes and a set up to 28. Only `simulation` and `mutants` are too long for CI.
 import type { Changes } from "./git.ts";
 import type { History } from "./history.ts";
-import { type Part, parts } from "./parts.ts";
+import type { Part } from "./part.ts";
+import { parts } from "./parts.ts";
 import { distancesFrom } from "./reach.ts";
 import type { PartResult } from "./report.ts";
 import { isFailed } from "./results.ts";
@@ -81,7 +82,7 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "lifetime",
-    parts: ["lifetime"],
+    parts: ["lifetime", "backup"],
   },
 ];
 
