@@ -117,7 +117,7 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
   if (taken.length > 0)
     conflicts.push(
       `this cluster has other topics named ${someOf(taken, 10)}. Add them to --exclude-topics, or restore ` +
-        "each under another name with --as",
+        `each under another name with --as${earlierRestoreText(topics, ids)}`,
     );
   const pending = topics.filter(({ action }) => action !== "done" && action !== "conflict");
   const groups = groupsOf(checkpoint, pending, selection);
@@ -146,6 +146,16 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
     notes: [...notes, ...ofAcls.notes],
     conflicts: [...conflicts, ...ofAcls.conflicts],
   };
+}
+
+/** A restore that was killed in its last steps has made its topics writable, and the backup has moved on. */
+function earlierRestoreText(topics: readonly PlannedTopic[], ids: readonly string[]): string {
+  const taken = topics.filter(({ action }) => action === "conflict");
+  const id = ids.find((one) =>
+    taken.every(({ present }) => present?.mirror?.sourceClusterId === restorePrefix + one),
+  );
+  if (id === undefined) return "";
+  return `. They come from ${checkpointText(id)}. To finish that restore, add --checkpoint ${numberOf(id)}`;
 }
 
 export function problemsOf({ problems, lastClean }: Checkpoint, ids: readonly string[]): string[] {
