@@ -1,7 +1,7 @@
 // test: what a large number of seeds must cover: every fault and invariant that they can reach, and enough
 // of the events that make runs hard.
 import { invariants } from "./invariants.ts";
-import { allPairs } from "./lifetime/plan.ts";
+import { backupPairs, hasBackup, plainPairs } from "./lifetime/plan.ts";
 import { type Aim, aimedFaults, aimOf, allFaultKinds, operatorKinds } from "./subjects.ts";
 
 /** With fewer general seeds, or fewer of one subject, nothing is required of them. */
@@ -64,6 +64,15 @@ const ownedBy: Readonly<Record<string, Aim>> = {
   ...Object.fromEntries(operatorKinds.map((kind) => [kind, "operator"])),
 };
 
+const ofBackup = "lifetime backup: ";
+const backupCases = [
+  ...backupPairs,
+  ...["pages", "undone commits", "a new copy"].map((what) => `${ofBackup}checkpoints with ${what}`),
+  ...["drafts resumed", "rounds overtaken", "prunings that deleted objects", "restores resumed"].map(
+    (what) => ofBackup + what,
+  ),
+];
+
 /** General seeds reach the invariants of these subjects too. */
 const sharedSubjects: readonly Aim[] = ["groups", "compaction", "transactions"];
 
@@ -75,7 +84,7 @@ interface Covered {
 
 /** What these seeds should have covered and did not. */
 export function notCovered({ seeds, counts, checks }: Covered): string[] {
-  const aims = seeds.map(aimOf);
+  const aims = seeds.filter((seed) => !hasBackup(seed)).map(aimOf);
   const hasEnough = (aim: Aim | null): boolean =>
     aims.filter((one) => one === aim).length >= (aim === null ? leastSeeds.general : leastSeeds.ofSubject);
   const isRequired = (name: string): boolean =>
@@ -92,10 +101,14 @@ export function notCovered({ seeds, counts, checks }: Covered): string[] {
     const count = counts.get(name) ?? 0;
     if (isRequired(name) && count < least) missing.push(`${name}: ${count}, expected at least ${least}`);
   }
-  for (const name of invariants.filter(isRequired))
+  const withBackup = seeds.filter(hasBackup).length;
+  const backsUp = withBackup >= leastSeeds.ofSubject;
+  for (const name of invariants.filter((one) => (one.startsWith(ofBackup) ? backsUp : isRequired(one))))
     if (!checks.get(name)) missing.push(`never checked: ${name}`);
-  if (aims.filter((aim) => aim === "lifetime").length >= allPairs.length)
-    for (const pair of allPairs) if (!counts.has(pair)) missing.push(`never happened: ${pair}`);
+  const hasPlainPairs = aims.filter((aim) => aim === "lifetime").length >= plainPairs.length;
+  const hasBackupPairs = withBackup >= backupPairs.length;
+  for (const name of [...(hasPlainPairs ? plainPairs : []), ...(hasBackupPairs ? backupCases : [])])
+    if (!counts.has(name)) missing.push(`never happened: ${name}`);
   return missing;
 }
 

@@ -152,6 +152,13 @@ export const invariants = [
   "lifetime: a round trip leaves a topic configured as it was",
   "lifetime: recover leaves alone exactly the topics in use",
   "lifetime: a remedy can be followed",
+  "lifetime backup: a command fails only because of a fault",
+  "lifetime backup: a checkpoint stays whole until it expires",
+  "lifetime backup: a checkpoint has all that was acknowledged before it, and no partial transaction",
+  "lifetime backup: a checkpoint has Streams' output together with its offsets",
+  "lifetime backup: most checkpoints have no problems",
+  "lifetime backup: a restored transaction is whole or absent",
+  "lifetime backup: Streams continues with the state of a checkpoint",
 
   // Share groups.
   "queues: no record is held twice under one leader",

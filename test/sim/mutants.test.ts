@@ -15,7 +15,7 @@ describe("planted bugs", () => {
       "plant the bug again by hand, and put the output of `git diff` below the head of the file",
     ).toBeNull();
     expect(mutant.bug).not.toBe("");
-    expect(["", ...aims]).toContain(mutant.aim);
+    expect(["", ...aims]).toContain(mutant.aim.split("-")[0]);
   });
 
   it("say how many seeds it takes to find them", () => {

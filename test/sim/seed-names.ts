@@ -25,6 +25,7 @@ export function mixedSeeds(general: number, perAim: number): string[] {
     "mirror",
     "queues",
     "lifetime",
+    "lifetime-backup",
   ];
   return [...fixedSeeds(general), ...aims.flatMap((aim) => fixedSeeds(perAim, aim))];
 }

@@ -25,6 +25,9 @@ export const shopTopics = [
   { name: "totals", partitions: 1, configs: { "cleanup.policy": "compact" } },
 ] as const;
 
+/** The topics that a group reads. */
+export const readTopics = ["orders", "payments", "jobs"];
+
 export const shopRoles: Readonly<Record<string, string>> = {
   till: "producer:orders",
   cashier: "producer:payments,topic=jobs,transactional-id=cashier",

@@ -100,13 +100,14 @@ async function laggingGroups(
 }
 
 async function checkTotals(operator: Operator, orders: readonly FoundRecord[]): Promise<void> {
+  const { ledger } = operator.shop;
   const totals = (await read(operator, ["totals"])).get("totals")!;
   for (const customer of customers) {
     const counted: string[] = JSON.parse(totals.findLast(({ key }) => key === customer)!.value);
     const due = orders.filter(({ key }) => key === customer).map(({ value }) => value);
-    // The state can keep an order that the topic has lost.
+    // The state can keep an order that the topic has lost, unless both come from one checkpoint.
     const isExplained = (one: string): boolean =>
-      due.includes(one) || operator.shop.ledger.isExcused("orders", one);
+      due.includes(one) || (ledger.isExcused("orders", one) && !ledger.isIndivisible(one));
     const extra = counted.filter((one, at) => counted.indexOf(one) < at || !isExplained(one));
     const missing = due.filter((one) => !counted.includes(one));
     operator.stage.checks.hold(

@@ -15,6 +15,8 @@ export interface Write {
   places: readonly string[];
   /** The topics in which its loss was announced. */
   readonly excused: Set<string>;
+  /** True if it may be lost, but only from all its topics and from the state of Streams together. */
+  isIndivisible?: boolean;
 }
 
 export interface FoundRecord {
@@ -29,6 +31,8 @@ export class Ledger {
   /** By topic: the effective settings. */
   readonly settings = new Map<string, Record<string, string>>();
   readonly schemas = new Map<number, { readonly text: string; readonly atMs: number; isExcused: boolean }>();
+  /** True while a topic may be back whose losses are not announced yet. */
+  isRestoring = false;
   readonly #stage: Stage;
   readonly #writes = new Map<string, Write>();
   /** By "TOPIC VALUE": when its consumer handled it last. */
@@ -119,6 +123,12 @@ export class Ledger {
       for (const schema of this.schemas.values()) schema.isExcused ||= schema.atMs >= fromMs;
   }
 
+  /** Promises that the losses between these two times leave a consistent state. */
+  announceCut(fromMs: number, toMs: number): void {
+    for (const write of this.#writes.values())
+      if (write.endedMs >= fromMs && write.begunMs <= toMs) write.isIndivisible = true;
+  }
+
   /** Until the next audit. What the last one found committed may never come again. */
   allowRepeats(topics: readonly string[]): void {
     for (const topic of topics) this.#repeatsSinceMs.set(topic, this.#auditedMs);
@@ -137,6 +147,30 @@ export class Ledger {
 
   isExcused(topic: string, value: string): boolean {
     return this.#writes.get(value)?.excused.has(topic) ?? false;
+  }
+
+  isIndivisible(value: string): boolean {
+    return this.#writes.get(value)?.isIndivisible ?? false;
+  }
+
+  /** True if the topic's groups have only moved forward since an audit before that time. */
+  isSettled(topic: string, atMs: number): boolean {
+    return this.#auditedMs <= atMs && !this.#repeatsSinceMs.has(topic);
+  }
+
+  /** `found` has the committed records of a checkpoint without problems, as "TOPIC VALUE". */
+  checkCheckpoint(id: string, takenMs: number, found: ReadonlySet<string>): void {
+    const { checks } = this.#stage;
+    for (const { value, topics, outcome, endedMs, excused } of this.#writes.values()) {
+      if (excused.size > 0 || this.isRestoring) continue;
+      const present = topics.filter((topic) => found.has(`${topic} ${value}`));
+      const isDue = outcome === "acknowledged" && endedMs < takenMs;
+      checks.hold(
+        "lifetime backup: a checkpoint has all that was acknowledged before it, and no partial transaction",
+        present.length === 0 ? !isDue : present.length === topics.length && outcome !== "aborted",
+        () => `${id}, taken at ${takenMs}, has ${value} (${outcome} at ${endedMs}) in [${present}]`,
+      );
+    }
   }
 
   /** Takes the committed records by topic. Returns the acknowledged ones that are gone, as "TOPIC VALUE". */
@@ -163,6 +197,12 @@ export class Ledger {
     for (const write of this.#writes.values()) {
       const { value, topics, outcome, excused } = write;
       const actual = topics.map((topic) => places.get(`${topic} ${value}`));
+      if (write.isIndivisible)
+        checks.hold(
+          "lifetime backup: a restored transaction is whole or absent",
+          actual.every(Boolean) || !actual.some(Boolean),
+          () => `${value} is at [${actual}] in [${topics}]`,
+        );
       const isDue = outcome === "acknowledged" || actual.some(Boolean);
       for (const [at, topic] of isDue ? topics.entries() : []) {
         const expected = write.places[at] ?? actual[at];

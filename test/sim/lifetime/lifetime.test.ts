@@ -3,14 +3,18 @@ import { expect, it } from "vitest";
 import { runSeeds } from "../runner.ts";
 import { fixedSeeds } from "../seed-names.ts";
 import { violationsOf } from "../violations.ts";
-import { allPairs, lifePlanOf, pairsOf } from "./plan.ts";
+import { backupPairs, lifePlanOf, pairsOf, plainPairs } from "./plan.ts";
 
 const timeout = 1_800_000;
 
 it("a shop gets through every pair of procedures", { timeout }, async () => {
-  const missing = new Set(allPairs);
+  const missing = new Set([...plainPairs, ...backupPairs]);
   const gainOf = (pairs: readonly string[]): number => missing.intersection(new Set(pairs)).size;
-  const candidates = fixedSeeds(2 * allPairs.length, "lifetime").map((seed) => ({
+  // The more candidates, the fewer seeds have to run.
+  const candidates = [
+    ...fixedSeeds(40 * plainPairs.length, "lifetime"),
+    ...fixedSeeds(40 * backupPairs.length, "lifetime-backup"),
+  ].map((seed) => ({
     seed,
     pairs: pairsOf(lifePlanOf(seed)),
   }));
@@ -24,7 +28,7 @@ it("a shop gets through every pair of procedures", { timeout }, async () => {
 });
 
 it("a seed gives the same trace each time", { timeout }, async () => {
-  const [seed] = fixedSeeds(1, "lifetime");
+  const [seed] = fixedSeeds(1, "lifetime-backup");
   const [first, second] = await runSeeds({ seeds: [seed!, seed!], jobs: 1 });
   expect(second!.trace).toBe(first!.trace);
 });

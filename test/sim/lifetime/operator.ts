@@ -3,6 +3,7 @@ import type { Acl } from "../../../proto/security/acl.ts";
 import { roleAcls } from "../../../proto/security/roles.ts";
 import { clusterStatus } from "../../../tools/operations/status/inspect-cluster.ts";
 import { shopRoles, shopTopics } from "./applications.ts";
+import { Backups } from "./backups.ts";
 import { Ledger } from "./ledger.ts";
 import type { MirrorLink } from "./mirror-link.ts";
 import { addUsers, follow } from "./remedies.ts";
@@ -49,6 +50,7 @@ const analystAcls: readonly Acl[] = [
 export class Operator {
   readonly stage: Stage;
   readonly shop: Shop;
+  readonly backups: Backups | null;
   /** The standby, or the cluster that the shop has left. */
   other: Site | null = null;
   /** The mirror to `other`, while it runs. */
@@ -59,18 +61,25 @@ export class Operator {
   readonly unsaved = new Set<string>();
   /** True from a failover until its audit. */
   hasFailedOver = false;
+  /** True from the restore of a checkpoint without problems until its audit. */
+  hasAdopted = false;
+  /** True if `other` has ACLs from before a restore. A mirror would take them for its own, and keep them. */
+  hasOldAcls = false;
+  readonly #staffAcls: readonly Acl[];
 
-  constructor(stage: Stage, nodes: number) {
+  constructor(stage: Stage, nodes: number, hasBackup: boolean) {
     this.stage = stage;
     this.shop = new Shop(stage, new Ledger(stage), new Site(stage, nodes));
+    this.backups = hasBackup ? new Backups(stage, this.shop) : null;
+    this.#staffAcls = [...staffAcls, ...(hasBackup ? roleAcls("User:backup", "backup") : [])];
   }
 
-  /** Starts a new cluster, with only the operator and the mirror as its users. */
+  /** Starts a new cluster, with only the operator, the mirror and the backup as its users. */
   async found(site: Site): Promise<Site> {
     await site.start();
     await site.admin(async (admin) => {
-      await addUsers(admin, ["ops", "mirror"]);
-      await admin.createAcls(staffAcls);
+      await addUsers(admin, ["ops", "mirror", ...(this.backups ? ["backup"] : [])]);
+      await admin.createAcls(this.#staffAcls);
     }, superUser);
     await site.inSync();
     this.stage.note(`cluster ${site.name} has ${site.nodes.length} nodes, ${site.older.size} of them older`);
@@ -81,7 +90,7 @@ export class Operator {
     const { ledger, site } = this.shop;
     await this.found(site);
     const roles = Object.entries(shopRoles).flatMap(([user, role]) => roleAcls(`User:${user}`, role));
-    ledger.acls = [...staffAcls, ...roles, ...analystAcls.slice(0, 2)];
+    ledger.acls = [...this.#staffAcls, ...roles, ...analystAcls.slice(0, 2)];
     await site.admin(async (admin) => {
       await addUsers(admin, Object.keys(shopRoles));
       await admin.createAcls(ledger.acls);
@@ -92,6 +101,7 @@ export class Operator {
     await site.inSync();
     await this.registerSchema();
     this.shop.start();
+    this.backups?.start();
   }
 
   async registerSchema(): Promise<void> {
@@ -116,6 +126,25 @@ export class Operator {
     ledger.acls = isRevoked ? ledger.acls.filter((one) => one !== acl) : [...ledger.acls, acl];
   }
 
+  async removeOldAcls(site: Site): Promise<void> {
+    if (!this.hasOldAcls) return;
+    this.hasOldAcls = false;
+    const staff = new Set(this.#staffAcls.map(({ principal }) => principal));
+    await site.admin(async (admin) =>
+      admin.deleteAcls((await admin.describeAcls()).filter(({ principal }) => !staff.has(principal))),
+    );
+    await site.inSync();
+  }
+
+  dropOther(): void {
+    this.standby?.stop();
+    this.other?.crash();
+    this.standby = this.other = null;
+    this.hasOldAcls = false;
+    this.unsaved.clear();
+    this.leftLayout.clear();
+  }
+
   async changeSetting(): Promise<void> {
     const { ledger, site } = this.shop;
     const { name } = this.stage.random.pick(shopTopics);
@@ -129,12 +158,26 @@ export class Operator {
       this.stage.count("lifetime: records lost as announced");
       if (this.hasFailedOver) this.unsaved.add(record);
     }
-    this.hasFailedOver = false;
+    this.hasFailedOver = this.hasAdopted = false;
+  }
+
+  requireState(complaints: readonly string[]): void {
+    this.stage.checks.hold(
+      "lifetime backup: Streams continues with the state of a checkpoint",
+      complaints.length === 0,
+      () => complaints.join("\n"),
+    );
   }
 
   async helpApplications(): Promise<void> {
     const { shop } = this;
     for (const [application, text] of shop.advice) {
+      // An instance that kept running stops once, and must then start without help.
+      if (this.hasAdopted) {
+        this.requireState(text.includes("streams reset") ? [text] : []);
+        shop.advice.delete(application);
+        continue;
+      }
       await shop.stop((one) => one === application);
       await follow(this.#context(shop.site), text);
       shop.start();

@@ -1,8 +1,11 @@
 // test: which procedures a `lifetime-` seed goes through. The number at the end of the seed picks one ordered
 // pair that must occur, so that 64 consecutive seeds have all pairs. The rest is random.
+//
+// A `lifetime-backup-` seed also has a backup and two more procedures, which make 36 more pairs. These seeds
+// have a name of their own, so that the others keep their plans.
 import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 
-export const procedureNames = [
+const plainNames = [
   "grow",
   "drain",
   "upgrade",
@@ -12,15 +15,25 @@ export const procedureNames = [
   "recover the quorum",
   "restore a topic",
 ] as const;
+const procedureNames = [...plainNames, "restore the cluster", "restore a topic from the bucket"] as const;
 export type ProcedureName = (typeof procedureNames)[number];
 
 export function pairName(first: ProcedureName, second: ProcedureName): string {
   return `lifetime: ${first}, then ${second}`;
 }
 
-export const allPairs: readonly string[] = procedureNames.flatMap((first) =>
-  procedureNames.map((second) => pairName(first, second)),
+function pairsAmong(names: readonly ProcedureName[]): string[] {
+  return names.flatMap((first) => names.map((second) => pairName(first, second)));
+}
+
+export const plainPairs: readonly string[] = pairsAmong(plainNames);
+export const backupPairs: readonly string[] = pairsAmong(procedureNames).filter(
+  (pair) => !plainPairs.includes(pair),
 );
+
+export function hasBackup(seed: string): boolean {
+  return seed.startsWith("lifetime-backup-");
+}
 
 export interface Step {
   readonly name: ProcedureName;
@@ -39,10 +52,12 @@ const sizes = [1, 1, 1, 1, 1, 1, 3, 3, 3, 4];
 
 export function lifePlanOf(seed: string): LifePlan {
   const random = new SeededRandom(seed).fork("life");
-  const wanted = allPairs[Number(/\d{1,9}$/.exec(seed) ?? 0) % allPairs.length];
+  const names: readonly ProcedureName[] = hasBackup(seed) ? procedureNames : plainNames;
+  const pairs = hasBackup(seed) ? backupPairs : plainPairs;
+  const wanted = pairs[Number(/\d{1,9}$/.exec(seed) ?? 0) % pairs.length];
   for (;;) {
     const steps = Array.from({ length: stepCount }, () => ({
-      name: random.pick(procedureNames),
+      name: random.pick(names),
       nodes: random.pick(sizes),
     }));
     const plan = { nodes: random.pick(sizes), steps };
@@ -64,6 +79,7 @@ function isPossible({ nodes: first, steps }: LifePlan): boolean {
     if (name === "drain" && live-- < 4) return false;
     if (name === "grow") live = Math.max(3, live + 1);
     if (name === "restore a topic") other ||= nodes;
+    if (name === "restore the cluster") [live, hasMoved] = [nodes, true];
     if (name === "move in") [live, other, hasMoved] = [nodes, live, true];
     if (name === "fail over" || name === "go back") [live, other, hasMoved] = [other || nodes, live, true];
   }

@@ -3,17 +3,17 @@ import { ProducerClient } from "../../../client/producer/producer.ts";
 import { planRecovery } from "../../../services/recovery/recovery-plan.ts";
 import { StoredMetadata } from "../../../services/recovery/stored-metadata.ts";
 import { planDrain, planRebalance } from "../../../tools/operations/balance/planning.ts";
+import { readTopics } from "./applications.ts";
 import { layoutOf } from "./audit.ts";
 import { MirrorLink } from "./mirror-link.ts";
 import { changingSetting, type Operator } from "./operator.ts";
 import type { ProcedureName } from "./plan.ts";
 import { addVoter, reassign, replicateAll } from "./remedies.ts";
+import { restoreCluster, restoreFromBucket } from "./restores.ts";
 import { Site } from "./site.ts";
 
 /** `nodes` is the size of a new cluster, if the procedure needs one. */
 type Procedure = (operator: Operator, nodes: number) => Promise<void>;
-
-const readTopics = ["orders", "payments", "jobs"];
 
 // ---- docs/operate/scaling.md ----
 
@@ -94,6 +94,7 @@ async function prepareStandby(operator: Operator, nodes: number): Promise<Mirror
   }
   await operator.other.start();
   await operator.other.inSync();
+  await operator.removeOldAcls(operator.other);
   const link = operator.standby ?? new MirrorLink(operator, shop.site, operator.other);
   operator.standby = link;
   // Otherwise the plan names the topics one by one.
@@ -145,11 +146,7 @@ async function switchAsPlanned(operator: Operator, nodes: number): Promise<void>
 }
 
 async function moveIn(operator: Operator, nodes: number): Promise<void> {
-  operator.standby?.stop();
-  operator.other?.crash();
-  operator.standby = operator.other = null;
-  operator.unsaved.clear();
-  operator.leftLayout.clear();
+  operator.dropOther();
   await switchAsPlanned(operator, nodes);
 }
 
@@ -229,4 +226,6 @@ export const procedures: Readonly<Record<ProcedureName, Procedure>> = {
   "go back": switchAsPlanned,
   "recover the quorum": recoverQuorum,
   "restore a topic": restoreTopic,
+  "restore the cluster": restoreCluster,
+  "restore a topic from the bucket": restoreFromBucket,
 };

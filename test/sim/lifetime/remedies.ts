@@ -83,6 +83,11 @@ const remedies: readonly Remedy[] = [
     ({ shop }, group) => shop.stop(({ user }) => user === group),
   ],
   [
+    "stop consumers",
+    /their offsets cannot be restored: (.*?)\. Stop/,
+    ({ shop }, groups) => shop.stop(({ user }) => groups.split(", ").includes(user)),
+  ],
+  [
     "end transactions",
     /has an open transaction\. End it/,
     ({ shop }) => shop.stop(({ user }) => user === "cashier" || user === "refunds"),
@@ -119,7 +124,7 @@ const remedies: readonly Remedy[] = [
 ];
 
 /** The operator has granted these rights in advance, and keeps the folders that were set aside. */
-const done = /^the rights of [^ ]+ [^ ]+ on the cluster itself|-aside, .*`ottla log dump`/;
+const done = /^the rights of (?:User:backup, )?[^ ]+ [^ ]+ on the cluster itself|-aside, .*`ottla log dump`/;
 
 /** Returns whether the text had a remedy. If that fails, its own message is followed. */
 export async function follow(context: RemedyContext, text: string, depth = 0): Promise<boolean> {

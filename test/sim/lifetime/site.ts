@@ -13,6 +13,7 @@ import { dataPath, kafkaPort, SimNode } from "../sim-node.ts";
 import type { Stage } from "./stage.ts";
 
 export const superUser = "root";
+export const containerClusterId = "5L6g3nShT-eMCtK--X86sw";
 
 export function loginOf(username: string): NonNullable<ConnectionConfig["sasl"]> {
   return { mechanism: "scram-sha-256", username, password: `${username}-secret` };
@@ -33,7 +34,7 @@ export class Site {
     this.#stage = stage;
     this.name = [..."abcdefgh"].find((letter) => !world.nodes.has(`${letter}1`))!;
     this.#settings = {
-      "cluster.id": random.pick(["5L6g3nShT-eMCtK--X86sw", uuidFromBytes(random.bytes(16))]),
+      "cluster.id": random.pick([containerClusterId, uuidFromBytes(random.bytes(16))]),
       "log.retention.hours": random.pick([168, 72, -1]),
       "message.max.bytes": random.pick([1_048_588, 500_000]),
     };
