@@ -7,6 +7,8 @@ import { mirrorProblem } from "../../proto/mirror.ts";
 import { connectEnd } from "../../tools/operations/mirror/ends.ts";
 import { planFailover } from "../../tools/operations/mirror/failover.ts";
 import { describeMirrors } from "../../tools/operations/mirror/mirror-calls.ts";
+import { planMirror } from "../../tools/operations/mirror/plan.ts";
+import { everything } from "../../tools/operations/mirror/selection.ts";
 import {
   acl,
   authorizer,
@@ -15,6 +17,7 @@ import {
   create,
   read,
   replicasOf,
+  TwoClusters,
   write,
   writeInTransaction,
 } from "../mirror/two-clusters.ts";
@@ -232,6 +235,18 @@ it("restores ACLs only on request", async () => {
   expect(await site.run(target.admin.describeAcls({}))).toEqual([acls[0]]);
   await site.restore({ acls: true });
   expect(await site.run(target.admin.describeAcls({}))).toHaveLength(2);
+});
+
+it("tells an old standby which of its ACLs the restored cluster lacks", async () => {
+  const { site, source, target } = await withBackup({ settings: authorizer });
+  const standby = await source.startAnother("s", 1, authorizer);
+  await site.run(source.admin.createAcls([acl("alice"), acl("bob")]));
+  await new TwoClusters(source, standby).mirrorOnce();
+  await site.backUp();
+  await site.restore({ acls: true });
+  await site.run(target.admin.deleteAcls([acl("bob")]));
+  const { leftBehind } = await site.run(planMirror(new TwoClusters(target, standby).ends, everything));
+  expect(leftBehind).toContainEqual(expect.stringMatching(/Remove any that it has revoked: User:bob on t$/));
 });
 
 it("gives a queue its settings and unfinished jobs, and none of the finished ones", async () => {

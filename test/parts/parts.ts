@@ -491,8 +491,13 @@ export const parts: readonly Part[] = [
     about: "a simulated shop through moves, failovers, recoveries and restores, in any order",
     files: ["test/sim/lifetime/lifetime.test.ts"],
     needs: [],
-    covers: ["test/sim/lifetime/", "tools/operations/mirror/", "services/recovery/"],
-    subject: /mirror|producer-ids|moved-|adopt/,
+    covers: [
+      "test/sim/lifetime/",
+      "tools/operations/mirror/",
+      "tools/operations/backup/",
+      "services/recovery/",
+    ],
+    subject: /mirror|backup|producer-ids|moved-|adopt/,
   },
   {
     name: "planted-bugs",

@@ -28,9 +28,6 @@ export interface CutTopic extends Omit<StoredTopic, "partitions"> {
   readonly partitions: number;
 }
 
-/** Retrying does not help against this error; an operator has to decide. */
-export class OtherSourceError extends Error {}
-
 const isSameTopic =
   (one: Pick<StoredTopic, "name" | "topicId">) =>
   (other: typeof one): boolean =>
@@ -49,7 +46,7 @@ export function requireSameSource(url: string, parent: Checkpoint, { source, top
   if (source.clusterId !== parent.clusterId || (known.length > 0 && !known.some((id) => present.has(id)))) {
     const sign =
       source.clusterId === parent.clusterId ? "has none of its topics" : `has the id ${source.clusterId}`;
-    throw new OtherSourceError(
+    throw new Error(
       `${last} is of cluster ${parent.clusterId}, and this cluster ${sign}. If it has lost its data, ` +
         `restore it first. Then, as for any other cluster, use a new URL, or ${override}`,
     );
@@ -57,7 +54,7 @@ export function requireSameSource(url: string, parent: Checkpoint, { source, top
   const unselected = new Set(source.topics.map(identityOf)).difference(new Set(topics.map(identityOf)));
   const dropped = parent.topics.filter((one) => unselected.has(identityOf(one))).map(({ name }) => name);
   if (dropped.length > 0)
-    throw new OtherSourceError(
+    throw new Error(
       `${last} has topics that this run does not select: ${someOf(dropped)}. Give each selection its own ` +
         `URL. To stop backing them up, ${override}`,
     );

@@ -19,6 +19,7 @@ import { describeMirrors, type Mirrors } from "./mirror-calls.ts";
 import type { StoredReport } from "./process-notes.ts";
 import { NameSet } from "./selection.ts";
 import type { Survey } from "./survey.ts";
+import { originsIn } from "./topic-settings.ts";
 import { isStarting } from "./topic-sync.ts";
 
 export function aclNoteKey(sourceClusterId: string, acl?: Acl): string {
@@ -54,6 +55,16 @@ export async function takenFrom(
       };
     }),
   };
+}
+
+/** The ACLs that the target has from clusters whose topics the source has restored or taken over. */
+export async function takenFromForerunners(calls: AdminCalls, survey: Survey): Promise<Acl[]> {
+  const origins = survey.topics.flatMap(({ settings }) => (settings ? originsIn(settings) : []));
+  const ids = new Set(origins.map((one) => one.slice(0, one.lastIndexOf(":"))));
+  const acls: Acl[] = [];
+  for (const id of ids.difference(new Set([survey.source.clusterId, survey.target.clusterId])))
+    acls.push(...(await takenFrom(calls, id)).notes.map(({ acl }) => acl));
+  return acls;
 }
 
 export async function readEchoes(

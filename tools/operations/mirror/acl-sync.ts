@@ -6,7 +6,15 @@ import { areDifferentTopics } from "../../../client/cluster/metadata-cache.ts";
 import { isCopy } from "../../../proto/mirror.ts";
 import type { Acl } from "../../../proto/security/acl.ts";
 import { coversName } from "../../../proto/security/acl-text.ts";
-import { aclNoteKey, aclsOf, readAuthorizer, readEchoes, readNames, takenFrom } from "./acl-facts.ts";
+import {
+  aclNoteKey,
+  aclsOf,
+  readAuthorizer,
+  readEchoes,
+  readNames,
+  takenFrom,
+  takenFromForerunners,
+} from "./acl-facts.ts";
 import { differenceNotes, hiddenSettingNotes, settingNotes } from "./acl-notes.ts";
 import { isAllow, isDeny, isWildcard, partOf } from "./acl-patterns.ts";
 import { type AclChanges, claimsOf, decideAcls, noteStates } from "./acl-rule.ts";
@@ -74,6 +82,15 @@ async function compareAcls(
     reasons.push(
       "the source has lost its topics, so the ACLs that it lacks are kept here. Remove any that " +
         `it has really revoked: ${aclsText(changes.remove)}`,
+    );
+  const isThere = partOf(there);
+  const inherited = (await takenFromForerunners(ends.target, survey))
+    .filter(partOf(here))
+    .filter((acl) => isAllow(acl) && !isThere(acl));
+  if (inherited.length > 0)
+    reasons.push(
+      "these ACLs were copied from a cluster that the source has replaced, and the source lacks them. " +
+        `Remove any that it has revoked: ${aclsText(inherited)}`,
     );
   // Without their notes, they are this cluster's own, and return to a rebuilt source on the way back.
   const isRebuilt =
