@@ -1,7 +1,9 @@
 // test: what `ottla backup run` writes while its cluster, its store and its own process change.
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { everything } from "../../tools/operations/mirror/selection.ts";
 import {
+  acl,
+  authorizer,
   commit,
   committed,
   create,
@@ -100,8 +102,9 @@ it.each([
   leader!.crash({ kind: "process" });
   await source.world.runFor(30_000);
   await write(source, values, "u");
-  await site.backUp();
-  expect(site.messages).toEqual(["the cluster has lost records of u; only earlier checkpoints have them"]);
+  expect((await site.backUp()).problems).toEqual([
+    expect.stringContaining("the cluster has lost records of u that checkpoint 1 has"),
+  ]);
   await site.restore();
   expect(await read(target, "u")).toEqual(["a", ...values].map((value, at) => `${at}:${value}`));
 });
@@ -122,7 +125,7 @@ it("keeps an offline partition as it was, says so, and continues with the others
   await site.run(source.admin.alterGroupOffsets("g", [{ topic: "single", partition: 0, offset: 2 }]));
   (await replicasIn(source, "single"))[0]!.crash({ kind: "process" });
   await write(source, ["d"]);
-  await site.backUp();
+  await site.backUp({ recopies: () => true });
   expect((await site.plan()).problems).toEqual([
     expect.stringContaining("it lacks newer records of single-0, which had no leader"),
     expect.stringContaining("the last one without problems is checkpoint 1"),
@@ -131,6 +134,25 @@ it("keeps an offline partition as it was, says so, and continues with the others
   expect(await read(target)).toHaveLength(4);
   expect(await read(target, "single")).toEqual(["0:one"]);
   expect(await committed(target)).toBe(1);
+});
+
+it("does not take a topic that it may no longer see for a deleted one", async () => {
+  const ofSource = { ...authorizer, "super.users": "User:nobody", "allow.everyone.if.no.acl.found": "true" };
+  const { site, source, target } = await withRecords({ ofSource });
+  await create(source, {}, "other");
+  await commit(source, 2);
+  await site.backUp();
+  await site.run(source.admin.createAcls([acl("alice")]));
+  for (let round = 0; round < 3; round++) {
+    await source.world.runFor(5_000);
+    expect((await site.backUp()).problems).toEqual([
+      expect.stringContaining("t, which this login may no longer see"),
+    ]);
+  }
+  await site.prune(1_000);
+  await site.restore();
+  expect([await read(target), await committed(target)]).toEqual([["0:a", "1:b", "2:c"], 2]);
+  expect((await site.backUp({ selection: { ...everything, excludeTopics: ["t"] } })).problems).toEqual([]);
 });
 
 async function withCompaction(settings = {}) {
@@ -153,9 +175,27 @@ it("brings back no key whose tombstone has come and gone while no backup ran", a
   await site.backUp();
   await write(source, ["gone="]);
   await compact(source);
+  const subject = { type: "topic", name: "t" } as const;
+  await site.run(source.admin.alterConfigs([{ subject, set: { "delete.retention.ms": 86_400_000 } }]));
   expect((await site.backUp()).problems).toEqual([]);
   await site.restore();
   expect(await read(target)).toEqual(await read(source));
+  expect((await read(target)).join()).not.toContain("secret");
+});
+
+it("drops an erased value after a week, although its partition has hardly grown", async () => {
+  const { site, source, target } = await withCompaction({ "delete.retention.ms": 30 * 86_400_000 });
+  await write(source, ["gone=secret"]);
+  await site.backUp();
+  await write(source, ["gone="]);
+  await compact(source);
+  await site.backUp();
+  const { clock } = source.env;
+  const wallMs = clock.wallMs.bind(clock);
+  vi.spyOn(clock, "wallMs").mockImplementation(() => wallMs() + 8 * 86_400_000);
+  await site.backUp();
+  expect((await site.run(site.writer()())).addedBytes).toBe(0);
+  await site.restore();
   expect((await read(target)).join()).not.toContain("secret");
 });
 

@@ -22,7 +22,7 @@ import {
   writeInTransaction,
 } from "../mirror/two-clusters.ts";
 import type { VirtualBrokers } from "../support/virtual-brokers.ts";
-import { BackedUp, settingOf, tinyObjects } from "./backed-up.ts";
+import { BackedUp, type RestoreFlags, settingOf, tinyObjects } from "./backed-up.ts";
 
 async function withBackup(options?: Parameters<typeof BackedUp.start>[0], settings = {}) {
   const site = await BackedUp.start(options);
@@ -110,13 +110,15 @@ it("waits for consumers that would not get their offsets", async () => {
 });
 
 /** Kills a restore that has some of the records. */
-async function withUnfinishedRestore() {
+async function withUnfinishedRestore(flags: RestoreFlags = {}) {
   const { site, source, target } = await withBackup();
   await write(source, Array(200).fill("x"));
   await site.backUp(tinyObjects);
   const machine = source.world.addNode("restore");
-  void site.restoring({}, machine.start());
-  await source.world.runUntil(() => (replicasOf(target)[0]?.logEndOffset ?? 0) > 50, { withinMs: 60_000 });
+  void site.restoring(flags, machine.start());
+  await source.world.runUntil(() => (replicasOf(target, flags.newName)[0]?.logEndOffset ?? 0) > 50, {
+    withinMs: 60_000,
+  });
   machine.crash({ kind: "process" });
   return { site, source, target };
 }
@@ -145,6 +147,46 @@ it("starts over only if it is given another checkpoint, and may run twice at onc
   await site.run(Promise.allSettled([site.restoring(), site.restoring()]));
   await write(target, ["next"]);
   expect(await read(target)).toHaveLength(204);
+});
+
+it("does not let an abandoned restore choose the checkpoint for other topics", async () => {
+  const renamed = await withUnfinishedRestore({ topics: ["t"], newName: "look" });
+  await renamed.site.backUp();
+  expect((await renamed.site.plan()).checkpoint.id).toMatch(/^0+3-/);
+
+  const { site, source } = await withBackup();
+  await create(source, {}, "other");
+  await site.backUp();
+  site.bucket.objects.delete(site.keys("topics/")[0]!);
+  await expect(site.restore({ topics: ["t"] })).rejects.toThrow("The topics stay read-only");
+  await site.backUp();
+  await expect(site.plan()).rejects.toThrow(/add --checkpoint 2\. Otherwise .* --checkpoint 3$/);
+  expect((await site.plan({ topics: ["t"] })).notes).toEqual([
+    expect.stringContaining("the newest is checkpoint 3"),
+  ]);
+});
+
+it("keeps a topic that is being restored out of its cluster's own backup", async () => {
+  const { site, source, target } = await withUnfinishedRestore();
+  const ofTarget = new BackedUp({ source: target, target: source });
+  expect((await ofTarget.backUp()).topics).toEqual([]);
+  await site.restore();
+  expect((await ofTarget.backUp()).topics).toMatchObject([{ name: "t", partitions: [{ end: 203 }] }]);
+});
+
+it("leaves an empty topic its own settings and replicas, and says so", async () => {
+  const { site, target } = await withBackup({ targets: 3 }, { "segment.ms": 12_345 });
+  const configs = { "retention.ms": -1 };
+  await site.run(target.admin.createTopics([{ name: "t", partitions: 1, replicationFactor: 1, configs }]));
+  expect((await site.plan({ replicationFactor: 3 })).notes).toEqual([
+    "t keeps its retention.ms=-1; the checkpoint has 604800000",
+    expect.stringContaining("`ottla topic alter t --replication 3`"),
+  ]);
+  await site.restore();
+  expect([await settingOf(target, "retention.ms"), await settingOf(target, "segment.ms")]).toEqual([
+    "-1",
+    "12345",
+  ]);
 });
 
 it("replaces no offset that a group has committed during the restore", async () => {

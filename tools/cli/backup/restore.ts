@@ -1,5 +1,5 @@
 // `ottla backup restore`: shows what a checkpoint would bring back, and with --execute does so.
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { messageOf } from "../../../base/message-of.ts";
 import { collectForBuffers, limitDeadBuffers } from "../../../base/real/garbage-collection.ts";
 import { typedCommand } from "../../../base/shell-command.ts";
@@ -55,7 +55,7 @@ export function addRestoreCommand(backup: Command): void {
   withChoice(withExecute(withUrl(backup.command("restore"))))
     .argument("[topic...]", "names or regular expressions (default: all)", patterns)
     .description("bring back all topics or some, with their offsets, settings, groups and schemas")
-    .option("--as <name>", "restore one topic under this name")
+    .addOption(new Option("--as <name>", "restore one topic under this name").conflicts("acls"))
     .option("--exclude-topics <patterns>", "topics to leave out", patterns)
     .option("--groups <patterns>", "groups whose offsets are restored (default: all)", patterns)
     .option("--exclude-groups <patterns>", "groups to leave out", patterns)

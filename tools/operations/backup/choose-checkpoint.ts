@@ -1,5 +1,4 @@
 // shell: finds the checkpoint that a command means.
-import { isCopy, mirrorSettings } from "../../../proto/mirror.ts";
 import { matcher } from "../mirror/selection.ts";
 import { originsIn } from "../mirror/topic-settings.ts";
 import { type Archive, Damage } from "./archive.ts";
@@ -41,13 +40,9 @@ export async function requireCheckpoint(archive: Archive, id: string): Promise<C
 /** The deleted topics that older checkpoints still have, except those that have been restored since. */
 export function deletedTopics({ topics, formerTopics }: Checkpoint, ids: readonly string[]): FormerTopic[] {
   const restored = new Set(
-    topics.flatMap((topic) => {
-      const settings = settingsOf(topic);
-      const isWhole = !isCopy({ state: settings.values.get(mirrorSettings.state) ?? "" });
-      return isWhole
-        ? originsIn(settings).map((one) => `${topic.name} ${one.slice(one.lastIndexOf(":") + 1)}`)
-        : [];
-    }),
+    topics.flatMap((topic) =>
+      originsIn(settingsOf(topic)).map((one) => `${topic.name} ${one.slice(one.lastIndexOf(":") + 1)}`),
+    ),
   );
   const kept = new Set(ids.map(numberOf));
   return formerTopics.filter(

@@ -6,7 +6,14 @@ import { type TopicPartition, topicPartitionKey } from "../../../client/topic-pa
 import { rightToListGroups } from "../access/visibility.ts";
 import { aclsOf } from "../mirror/acl-facts.ts";
 import { someOf } from "../mirror/ends.ts";
-import { groupFilter, matcher, type Selection, schemasTopic, whyOnlyByName } from "../mirror/selection.ts";
+import {
+  groupFilter,
+  matcher,
+  type Selection,
+  schemasTopic,
+  topicFilter,
+  whyOnlyByName,
+} from "../mirror/selection.ts";
 import { readSettings } from "../mirror/topic-settings.ts";
 import type { Archive } from "./archive.ts";
 import {
@@ -22,6 +29,7 @@ import {
 } from "./checkpoint.ts";
 import type { Cut } from "./cut.ts";
 import { fittedGroups } from "./source-groups.ts";
+import { deniedNames } from "./source-topics.ts";
 import { newLog, type StoredLog } from "./stored-log.ts";
 
 export interface CutTopic extends Omit<StoredTopic, "partitions"> {
@@ -38,7 +46,12 @@ const identityOf = ({ name, topicId }: Pick<StoredTopic, "name" | "topicId">): s
  * Container images give every cluster the same id, also one that has returned with empty disks. Its
  * checkpoints would hide the real ones from a restore, and then make them expire.
  */
-export function requireSameSource(url: string, parent: Checkpoint, { source, topics }: Cut): void {
+export function requireSameSource(
+  url: string,
+  parent: Checkpoint,
+  { source, topics }: Cut,
+  selection: Selection,
+): void {
   const present = new Set(source.topics.map(({ topicId }) => topicId));
   const known = [...parent.internalIds, ...parent.topics.map(({ topicId }) => topicId)];
   const last = `${checkpointText(parent.id)} in ${url}`;
@@ -52,11 +65,14 @@ export function requireSameSource(url: string, parent: Checkpoint, { source, top
     );
   }
   const unselected = new Set(source.topics.map(identityOf)).difference(new Set(topics.map(identityOf)));
-  const dropped = parent.topics.filter((one) => unselected.has(identityOf(one))).map(({ name }) => name);
+  const isExcluded = matcher(selection.excludeTopics);
+  const dropped = parent.topics
+    .filter((one) => unselected.has(identityOf(one)) && !isExcluded(one.name))
+    .map(({ name }) => name);
   if (dropped.length > 0)
     throw new Error(
       `${last} has topics that this run does not select: ${someOf(dropped)}. Give each selection its own ` +
-        `URL. To stop backing them up, ${override}`,
+        `URL. To stop backing them up, name them in --exclude-topics, or ${override}`,
     );
 }
 
@@ -106,7 +122,8 @@ export async function assemble(
   parent: Checkpoint | null,
   { id, cut, logs, ...found }: Found,
 ): Promise<Checkpoint> {
-  const topics = found.topics.map((topic) => ({
+  const denied = await deniedTopics(calls, cut, parent, selection);
+  const topics = [...found.topics, ...denied].map((topic) => ({
     ...topic,
     partitions: Array.from({ length: topic.partitions }, (_, partition) => ({
       ...(logs.get(logFolder(topic, partition)) ?? newLog(0, 0, cut.takenMs)),
@@ -116,9 +133,14 @@ export async function assemble(
   const byName = new Map(topics.map((topic) => [topic.name, topic]));
   const endOf = ({ topic, partition }: TopicPartition): number | undefined =>
     byName.get(topic)?.partitions[partition]?.end;
-  const groups = fittedGroups([...cut.groups, ...unreadGroups(cut, parent, selection)], endOf);
+  const groups = fittedGroups([...cut.groups, ...unreadGroups(cut, parent, selection, denied)], endOf);
   const acls = selection.acls ? await aclsOf(calls) : "disabled";
   const problems = [...found.problems, ...cut.problems];
+  if (denied.length > 0)
+    problems.push(
+      `it lacks newer records of ${someOf(denied.map(({ name }) => name))}, which this login may no longer ` +
+        "see. Allow it to read them, or add them to --exclude-topics",
+    );
   if (acls === "denied")
     problems.push("it has no ACLs. Allow this login to describe the cluster, or add --no-acls");
   const hidden = selection.groups.length === 0 ? await rightToListGroups(calls) : null;
@@ -144,16 +166,45 @@ export async function assemble(
   };
 }
 
-/** The groups that could not be read, as the previous checkpoint has them. */
-function unreadGroups(cut: Cut, parent: Checkpoint | null, selection: Selection): StoredGroup[] {
+/** The previous checkpoint's topics that are hidden now. As deleted topics, they would expire. */
+async function deniedTopics(
+  calls: AdminCalls,
+  cut: Cut,
+  parent: Checkpoint | null,
+  selection: Selection,
+): Promise<CutTopic[]> {
+  const listed = new Set(cut.source.topics.map(({ name }) => name));
+  const isSelected = topicFilter(selection);
+  const missing = parent?.topics.filter(({ name }) => isSelected(name) && !listed.has(name)) ?? [];
+  const denied = await deniedNames(
+    calls,
+    missing.map(({ name }) => name),
+  );
+  return missing
+    .filter(({ name }) => denied.has(name))
+    .map((one) => ({ ...one, partitions: one.partitions.length }));
+}
+
+/** The offsets that could not be read, as the previous checkpoint has them. */
+function unreadGroups(
+  cut: Cut,
+  parent: Checkpoint | null,
+  selection: Selection,
+  denied: readonly CutTopic[],
+): StoredGroup[] {
   if (parent === null) return [];
   const read = new Set(cut.groups.map(({ id }) => id));
   const present = new Set(cut.topics.map(identityOf));
   const same = new Set(parent.topics.filter((one) => present.has(identityOf(one))).map(({ name }) => name));
   const isSelected = groupFilter(selection);
+  const hidden = new Set(denied.map(({ name }) => name));
   return parent.groups
-    .filter(({ id }) => isSelected(id) && !read.has(id) && (cut.errors.has(id) || !cut.listsAllGroups))
-    .map((group) => ({ ...group, offsets: group.offsets.filter(({ topic }) => same.has(topic)) }));
+    .filter(({ id }) => isSelected(id))
+    .flatMap((group) => {
+      const isUnread = !read.has(group.id) && (cut.errors.has(group.id) || !cut.listsAllGroups);
+      const offsets = group.offsets.filter(({ topic }) => hidden.has(topic) || (isUnread && same.has(topic)));
+      return isUnread || offsets.length > 0 ? [{ ...group, offsets }] : [];
+    });
 }
 
 /** Forgets those whose last checkpoint has been pruned. */

@@ -16,6 +16,10 @@ export interface CopyGoal extends TopicPartition {
   readonly takenMs: number;
   /** How long tombstones are sure to be kept; Infinity if the topic is not compacted. */
   readonly tombstoneMs: number;
+  /** The same at the previous checkpoint. Raising it does not bring tombstones back. */
+  readonly earlierTombstoneMs: number;
+  /** A copy that began at this unix time or earlier is not continued. */
+  readonly recopyUpToMs: number;
 }
 
 export interface CopyDeps {
@@ -31,7 +35,10 @@ export interface CopyDeps {
 /**
  * truncated: the source has lost records that were stored. missed: it has deleted records before they were.
  */
-export type CopyEvent = "truncated" | "missed";
+type CopyEvent = "truncated" | "missed";
+
+/** A compacted partition that changes is copied again this often, so that erased values leave the backup. */
+const recopyMs = 7 * 24 * 3_600_000;
 
 export class LogCopy {
   readonly topic: string;
@@ -54,10 +61,14 @@ export class LogCopy {
     this.#deps = deps;
     this.log = newLog(goal.start, goal.end, goal.takenMs);
     if (earlier === undefined) return;
-    const isBloated = earlier.addedBytes > Math.max(earlier.full.bytes, deps.recopyBytesMin);
+    const { full, addedBytes } = earlier;
+    const isOutdated =
+      addedBytes > Math.max(full.bytes, deps.recopyBytesMin) ||
+      (addedBytes > 0 && goal.takenMs - full.takenMs > recopyMs);
+    const isReplaced = full.takenMs <= goal.recopyUpToMs || (isOutdated && Number.isFinite(goal.tombstoneMs));
     if (earlier.end > goal.end) this.events.add("truncated");
     else if (earlier.end < goal.start) this.events.add("missed");
-    else if (!(isBloated && Number.isFinite(goal.tombstoneMs))) this.log = startingAt(earlier, goal.start);
+    else if (!isReplaced) this.log = startingAt(earlier, goal.start);
     this.#noteEnd();
   }
 
@@ -88,7 +99,7 @@ export class LogCopy {
     const { codecs } = this.#deps;
     const from = this.#afterCheck(fetched);
     if (from === null) return;
-    const { end: goalEnd, tombstoneMs } = this.#goal;
+    const { end: goalEnd, tombstoneMs, earlierTombstoneMs, takenMs } = this.#goal;
     let next = this.log.end;
     let last = -1;
     let hasGaps = false;
@@ -104,12 +115,13 @@ export class LogCopy {
     }
     this.isOvertaken ||= hasGaps;
     const nowMs = this.#deps.wallMs();
-    if (this.log.spans.length === 0) this.log = { ...this.log, currentMs: nowMs };
-    else if (hasGaps && nowMs - this.log.currentMs > tombstoneMs) {
-      // A new copy that takes longer than tombstones last would begin again forever.
-      if (this.log.currentMs < this.#goal.takenMs) return void this.#begin(this.#goal.start);
-      this.log = { ...this.log, isStale: true };
-    }
+    const { spans, currentMs } = this.log;
+    const mayLackTombstones = (keptMs: number): boolean => hasGaps && nowMs - currentMs > keptMs;
+    if (spans.length === 0) this.log = { ...this.log, currentMs: nowMs };
+    else if (currentMs < takenMs && mayLackTombstones(Math.min(tombstoneMs, earlierTombstoneMs)))
+      return void this.#begin(this.#goal.start);
+    // A new copy that takes longer than tombstones last would begin again forever.
+    else if (mayLackTombstones(tombstoneMs)) this.log = { ...this.log, isStale: true };
     if (last >= 0) this.#store(fetched.subarray(from, at), next, fingerprintOf(fetched, last, codecs));
     // Compaction has left nothing up to the end.
     if (at < fetched.length && next < goalEnd) this.log = { ...this.log, end: goalEnd, lastBatch: null };
@@ -131,7 +143,7 @@ export class LogCopy {
   }
 
   #begin(start: number): void {
-    this.log = newLog(start, Math.max(start, this.#goal.end), this.#deps.wallMs());
+    this.log = newLog(start, Math.max(start, this.#goal.end), this.#goal.takenMs);
   }
 
   #store(batches: Uint8Array, end: number, fingerprint: Uint8Array): void {

@@ -23,6 +23,7 @@ export interface LogRestoreDeps {
   readonly target: AdminCalls;
   /** Continues after a damaged object, instead of stopping at it. */
   readonly skipsDamage: boolean;
+  onWarning(text: string): void;
 }
 
 /** Small objects are loaded several at a time, and appended together. */
@@ -129,7 +130,9 @@ export class LogRestore {
    * there: otherwise they would share the outcome of their producers' next ones.
    */
   async #passDamage(damage: Damage): Promise<boolean> {
-    const { archive, target, skipsDamage } = this.#deps;
+    const { archive, target, skipsDamage, onWarning } = this.#deps;
+    // A later run continues beyond the gap, and will not see it.
+    if (!this.damage.has(damage.key)) onWarning(damage.message);
     this.damage.set(damage.key, damage);
     if (!skipsDamage) return false;
     const { codecs, clock } = archive.env;

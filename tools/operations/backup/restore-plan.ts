@@ -1,6 +1,7 @@
 // shell: compares a checkpoint with a cluster, and decides what a restore would do. It changes nothing.
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { tryDescribeGroups } from "../../../client/admin/group-calls.ts";
+import { describeTopics } from "../../../client/admin/topic-calls.ts";
 import { walkBatches } from "../../../proto/batch/walk.ts";
 import { isCopy, isReadOnly, isRestore, restorePrefix } from "../../../proto/mirror.ts";
 import type { Acl } from "../../../proto/security/acl.ts";
@@ -13,7 +14,7 @@ import { describeMirrors } from "../mirror/mirror-calls.ts";
 import { groupFilter, matcher, type Selection, schemasTopic } from "../mirror/selection.ts";
 import { takesProgress } from "../mirror/share-sync.ts";
 import type { SurveyedTopic } from "../mirror/survey.ts";
-import { type CopiedSettings, copiedSettings } from "../mirror/topic-settings.ts";
+import { type CopiedSettings, copiedSettings, readSettings } from "../mirror/topic-settings.ts";
 import { type Archive, Damage, placeOf } from "./archive.ts";
 import {
   type Checkpoint,
@@ -122,12 +123,15 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
   const pending = topics.filter(({ action }) => action !== "done" && action !== "conflict");
   const groups = groupsOf(checkpoint, pending, selection);
   conflicts.push(...(await readersOf(target, groups)));
-  const { acls, ...ofAcls } = await planAcls(target, checkpoint, topics, selection);
+  const { acls, ...ofAcls } = await planAcls(target, checkpoint, topics, request);
   if (
     groups.some(({ offsets }) => offsets.some(({ progress }) => progress)) &&
     !(await takesProgress(target))
   )
     notes.push("share groups will repeat finished records, unless you run `ottla cluster upgrade` first");
+  notes.push(...(await keptLayouts(target, topics)));
+  if (topics.some(({ action }) => action === "resume") && checkpoint.id !== ids.at(-1))
+    notes.push(`this continues an earlier restore, although the newest is ${checkpointText(ids.at(-1)!)}`);
   const deleted = selection.topics.length === 0 ? deletedTopics(checkpoint, ids) : [];
   if (deleted.length > 0)
     notes.push(
@@ -164,30 +168,41 @@ export function problemsOf({ problems, lastClean }: Checkpoint, ids: readonly st
   return [...problems, `the last one without problems is ${checkpointText(clean)}`];
 }
 
-/** Unless the request names a checkpoint, a restore that has stopped continues with its own. */
+/**
+ * Unless the request names a checkpoint, a restore of these topics that has stopped continues with its own.
+ */
 async function findCheckpoint(
   archive: Archive,
   ids: readonly string[],
   request: RestoreRequest,
   present: Present,
 ): Promise<Checkpoint> {
-  const { topics: patterns, excludeTopics } = request.selection;
+  const { newName, selection } = request;
   if (request.number !== undefined || request.beforeMs !== undefined)
     return await requireCheckpoint(archive, chosenId(ids, request));
-  const isNamed = matcher(request.newName === undefined ? patterns : [request.newName]);
-  const isExcluded = matcher(excludeTopics);
-  const restored = [...present.values()].filter(
-    ({ name, mirror }) => isRestore(mirror) && !isExcluded(name) && (patterns.length === 0 || isNamed(name)),
-  );
-  const unfinished = restored.find(({ mirror }) => isReadOnly(mirror));
-  const id = unfinished?.mirror?.sourceClusterId.slice(restorePrefix.length);
-  if (id === undefined) return await newestWith(archive, ids, patterns);
-  if (ids.includes(id)) return await requireCheckpoint(archive, id);
-  throw new Error(
-    `topic ${unfinished!.name} is partly restored from ${checkpointText(id)}, which ${archive.store.url} ` +
-      "does not have. Check the URL, or discard what it has so far with --checkpoint " +
-      `${numberOf(ids.at(-1)!)}`,
-  );
+  const isNamed = matcher(newName === undefined ? selection.topics : [newName]);
+  const isExcluded = matcher(selection.excludeTopics);
+  const idOf = (name: string): string | undefined =>
+    present.get(name)?.mirror?.sourceClusterId.slice(restorePrefix.length);
+  const unfinished = [...present.values()]
+    .filter(({ mirror }) => isRestore(mirror) && isReadOnly(mirror))
+    .filter(({ name }) => !isExcluded(name) && (selection.topics.length === 0 || isNamed(name)));
+  const startOver = `discard what it has so far with --checkpoint ${numberOf(ids.at(-1)!)}`;
+  for (const [id, [first]] of Map.groupBy(unfinished, ({ name }) => idOf(name)!)) {
+    const partly = `topic ${first!.name} is partly restored from ${checkpointText(id)}`;
+    if (!ids.includes(id))
+      throw new Error(`${partly}, which ${archive.store.url} does not have. Check the URL, or ${startOver}`);
+    const checkpoint = await requireCheckpoint(archive, id);
+    const stored = selectedTopics(checkpoint, request).filter(({ name }) => name !== schemasTopic);
+    const started = stored.filter(({ name }) => idOf(newName ?? name) === id);
+    // That restore was under another name.
+    if (started.length === 0) continue;
+    if (started.length === stored.length || id === ids.at(-1)) return checkpoint;
+    throw new Error(
+      `${partly}. To finish that restore, add --checkpoint ${numberOf(id)}. Otherwise ${startOver}`,
+    );
+  }
+  return await newestWith(archive, ids, selection.topics);
 }
 
 /** The schemas come along, and last. */
@@ -247,6 +262,31 @@ function layoutOf(
     left,
   };
   return { replicationFactor, settings };
+}
+
+/** An empty topic that is filled keeps its replicas, and the settings that it was given here. */
+async function keptLayouts(target: AdminCalls, topics: readonly PlannedTopic[]): Promise<string[]> {
+  const adopted = topics.filter(({ action }) => action === "adopt");
+  if (adopted.length === 0) return [];
+  const names = adopted.map(({ name }) => name);
+  const read = await readSettings(target, names);
+  const described = new Map((await describeTopics(target, names)).map((one) => [one.name, one]));
+  return adopted.flatMap(({ name, settings, replicationFactor }) => {
+    const present = read.get(name)!;
+    const kept =
+      present instanceof Error
+        ? []
+        : [...present.values].filter(
+            ([key, value]) => present.own.has(key) && (settings.values.get(key) ?? value) !== value,
+          );
+    const notes = kept.map(
+      ([key, value]) => `${name} keeps its ${key}=${value}; the checkpoint has ${settings.values.get(key)}`,
+    );
+    if (described.get(name)!.partitions.every(({ replicas }) => replicas.length >= replicationFactor))
+      return notes;
+    const command = `ottla topic alter ${name} --replication ${replicationFactor}`;
+    return [...notes, `${name} has fewer replicas than it should; afterwards, run \`${command}\``];
+  });
 }
 
 /** Null if each schema id of the checkpoint means the same in the cluster's registry. */
@@ -321,12 +361,18 @@ async function planAcls(
   target: AdminCalls,
   checkpoint: Checkpoint,
   topics: readonly PlannedTopic[],
-  selection: Selection,
+  { selection, newName }: RestoreRequest,
 ): Promise<{ acls: Acl[]; notes: string[]; conflicts: string[] }> {
   const names = topics.map(({ stored }) => stored.name).filter((name) => name !== schemasTopic);
   const stored = checkpoint.acls.filter((acl) => selection.topics.length === 0 || coversTopic(acl, names));
   const none = { acls: [], notes: [], conflicts: [] };
   if (stored.length === 0) return none;
+  if (newName !== undefined) {
+    const isSame = stored.every((acl) => coversTopic(acl, [newName]));
+    return isSame
+      ? none
+      : { ...none, notes: [`ACLs on the old name, also denials, do not apply to ${newName}`] };
+  }
   const here = await aclsOf(target);
   if (typeof here === "string") {
     const reason = here === "disabled" ? "this cluster has no authorizer" : "this login may not list ACLs";

@@ -139,7 +139,7 @@ export class Restore {
     }));
   }
 
-  /** A default of the old cluster is set on the topic only where this cluster's differs. */
+  /** A default of the old cluster is set only where this cluster's differs. A topic's own settings stay. */
   async #applySettings(): Promise<void> {
     const { target } = this.#ends;
     const read = await readSettings(
@@ -149,7 +149,9 @@ export class Restore {
     await forEachAtOnce(this.#topics, topicsAtOnce, async ({ name, settings }) => {
       const present = read.get(name)!;
       if (present instanceof Error) throw present;
-      const set = Object.fromEntries(settingChanges(settings, present));
+      const set = Object.fromEntries(
+        settingChanges(settings, present).filter(([key]) => !present.own.has(key)),
+      );
       if (Object.keys(set).length > 0)
         await alterConfigs(target, [{ subject: { type: "topic", name }, set }], {});
     });
@@ -158,7 +160,8 @@ export class Restore {
   /** Returns the partitions in the order of `partitionsOf`. */
   async #fill(copies: readonly MirroredTopic[]): Promise<LogRestore[]> {
     const { archive, target } = this.#ends;
-    const deps = { archive, target, skipsDamage: this.#options.skipsDamage };
+    const { skipsDamage, onWarning } = this.#options;
+    const deps = { archive, target, skipsDamage, onWarning };
     const states = (await logsInState(target, copies, "MIRRORING")).values();
     const byTopic = this.#topics.map(({ name: topic, stored }, at) =>
       stored.partitions.map((log, partition) => {
@@ -207,7 +210,6 @@ export class Restore {
     const { id } = this.#plan.checkpoint;
     const names = this.#topics.map(({ stored }) => stored.name);
     const verifier = new Verifier(this.#ends.archive, this.#options.onSearch);
-    for (const { message } of damage) this.#options.onWarning(message);
     const whole = await verifier.newestWholeText(id, damage, names).catch((error) => String(error));
     const topics = [...new Set(damage.map(({ held }) => held!.topic))];
     return new Error(

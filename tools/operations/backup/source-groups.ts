@@ -90,7 +90,7 @@ export function withCommits(
 
 /**
  * After a restore, the offsets beyond a partition's end go to new records, which no group must skip. `endOf`
- * returns undefined for a partition that the checkpoint lacks.
+ * returns undefined for a partition that the checkpoint lacks. Groups with the same id are merged.
  */
 export function fittedGroups(
   groups: readonly StoredGroup[],
@@ -100,8 +100,8 @@ export function fittedGroups(
     const end = endOf(one);
     return end === undefined || one.offset < 0 ? [] : [limited(one, end)];
   };
-  return groups
-    .map((group) => ({ ...group, offsets: group.offsets.flatMap(fitted) }))
+  return [...Map.groupBy(groups, ({ id }) => id).values()]
+    .map((parts) => ({ ...parts[0]!, offsets: parts.flatMap(({ offsets }) => offsets).flatMap(fitted) }))
     .filter(({ offsets, settings }) => offsets.length + Object.keys(settings).length > 0)
     .sort((one, other) => compareText(one.id, other.id));
 }

@@ -23,8 +23,9 @@ export interface StoredLog {
   readonly currentMs: number;
   /** True if compaction may have removed tombstones or markers that the stored records need. */
   readonly isStale: boolean;
-  /** Where the source ended when this copy began, and the bytes that were stored before and after that. */
-  readonly full: { readonly end: number; readonly bytes: number };
+  /** When this copy began, where the source ended then, and the bytes up to there. */
+  readonly full: { readonly takenMs: number; readonly end: number; readonly bytes: number };
+  /** The bytes after that. */
   readonly addedBytes: number;
 }
 
@@ -32,7 +33,7 @@ const spansPerPage = 32;
 
 /** A copy that begins at `start`, of a log that now ends at `end`. */
 export function newLog(start: number, end: number, nowMs: number): StoredLog {
-  const counts = { full: { end, bytes: 0 }, addedBytes: 0 };
+  const counts = { full: { takenMs: nowMs, end, bytes: 0 }, addedBytes: 0 };
   return { start, end: start, spans: [], lastBatch: null, currentMs: nowMs, isStale: false, ...counts };
 }
 

@@ -90,6 +90,17 @@ it("assumes that an undone transaction which was already open began at the last 
   expect(cutTransactions([input, commitOf(5)], boundaries).groupsAhead).toEqual(["g"]);
 });
 
+it("ignores a commit from before the groups were read, whose offsets may have been reset since", () => {
+  const window = new CutWindow(
+    { topic: offsetsTopic, partition: 0, topicId: "" },
+    { stable: 0, from: 2, end: 2 },
+    codecs,
+  );
+  const header = { codecs, producerId: 2, producerEpoch: 0, baseOffset: 1 };
+  window.take(buildEndTransactionMarker({ ...header, timestamp: 0, isCommit: true, coordinatorEpoch: 0 }));
+  expect([window.isDone, window.commits]).toEqual([true, []]);
+});
+
 it("keeps the records of a producer without a boundary, but not its offsets", () => {
   const cut = cutTransactions(
     [

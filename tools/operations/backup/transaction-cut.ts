@@ -62,6 +62,7 @@ export class CutWindow {
   /** Those with transactions in this partition. */
   readonly producerIds = new Set<number>();
   fetchOffset: number;
+  readonly #from: number;
   readonly #end: number;
   readonly #codecs: Codecs;
   /** Where a transaction that was open before the window may have begun. */
@@ -77,6 +78,7 @@ export class CutWindow {
     ({ topic: this.topic, partition: this.partition, topicId: this.topicId } = at);
     this.fetchOffset = at.topic === offsetsTopic ? stable : from;
     this.#earlierFirst = stable < this.fetchOffset ? stable : Number.POSITIVE_INFINITY;
+    this.#from = from;
     this.#end = end;
     this.#codecs = codecs;
   }
@@ -105,7 +107,8 @@ export class CutWindow {
     this.#open.set(producerId, open);
     if (batch.isControl(batches, at)) {
       this.#open.delete(producerId);
-      if (readTransactionMarker(batches, at)?.isCommit)
+      // The groups' offsets already reflect an earlier commit, and whatever has replaced it since.
+      if (offset >= this.#from && readTransactionMarker(batches, at)?.isCommit)
         this.commits.push({ producerId, epoch: batch.producerEpoch(batches, at), offset, ...open });
     } else if (this.topic === offsetsTopic)
       for (const record of readRecords(batches, at, this.#codecs)) open.offsets.push(...offsetIn(record));

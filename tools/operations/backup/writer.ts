@@ -19,23 +19,22 @@ import {
   logFolder,
   numberOf,
   numberText,
+  type StoredTopic,
   settingsOf,
   timedIdOf,
 } from "./checkpoint.ts";
 import { assemble, type CutTopic, describeTopics, requireSameSource } from "./contents.ts";
 import { type Cut, takeCut } from "./cut.ts";
-import { type CopyDeps, type CopyEvent, LogCopy } from "./log-copy.ts";
+import { type CopyDeps, LogCopy } from "./log-copy.ts";
 import { readLogs } from "./read-logs.ts";
 import type { StoredLog } from "./stored-log.ts";
 import { Uploads } from "./uploads.ts";
 
 export interface BackupOptions {
   readonly selection: Selection;
-  /**
-   * The number of a checkpoint that may be of another cluster, or have topics that are no longer selected.
-   */
+  /** The number of a checkpoint that may be of another cluster, or have topics that are not selected. */
   readonly after?: number | undefined;
-  /** Topics to copy from scratch, in the first round. */
+  /** Topics to copy from scratch, once. */
   readonly recopies?: ((topic: string) => boolean) | undefined;
   readonly bytesPerSecond?: number | undefined;
   /** Smaller values let a simulation reach every case with few records. */
@@ -61,7 +60,8 @@ export class BackupWriter {
   readonly #options: BackupOptions;
   /** The newest checkpoint that this process has seen. */
   newest: Checkpoint | null = null;
-  #hasWritten = false;
+  /** The time of the checkpoint from which this process first continued. */
+  #firstParentMs: number | undefined;
   /** True if no unfinished round can have left a draft. */
   #isSettled = false;
 
@@ -77,12 +77,11 @@ export class BackupWriter {
     const number = parentId === null ? 1 : numberOf(parentId) + 1;
     const logs = new Map<string, StoredLog>();
     // What a damaged checkpoint had dropped may have been pruned, so its successor starts from scratch.
-    for (const topic of parent !== null && parent.id === parentId ? parent.topics : []) {
-      if (!this.#hasWritten && this.#options.recopies?.(topic.name)) continue;
+    for (const topic of parent !== null && parent.id === parentId ? parent.topics : [])
       for (const [at, log] of topic.partitions.entries()) logs.set(logFolder(topic, at), log);
-    }
-    const round = new Round(archive, source, this.#options, { number, parentId, parent, logs });
-    if (!this.#isSettled && (this.#hasWritten || !this.#options.recopies)) await round.resumeDraft();
+    const recopyUpToMs = (this.#firstParentMs ??= parent?.takenMs ?? -1);
+    const round = new Round(archive, source, this.#options, { number, parentId, parent, logs, recopyUpToMs });
+    if (!this.#isSettled) await round.resumeDraft();
     this.#isSettled = false;
     const checkpoint = await round.run();
     // Two runs may still both pass this check. That costs only space: both checkpoints are whole.
@@ -90,7 +89,7 @@ export class BackupWriter {
     if (isWritten) {
       await archive.putJson(checkpointsPrefix + checkpoint.id, "checkpoint", checkpoint);
       this.newest = checkpoint;
-      this.#hasWritten = this.#isSettled = true;
+      this.#isSettled = true;
     }
     return { checkpoint, isWritten, addedBytes: round.addedBytes };
   }
@@ -116,6 +115,8 @@ interface RoundStart {
   readonly parent: Checkpoint | null;
   /** By `logFolder`. */
   readonly logs: ReadonlyMap<string, StoredLog>;
+  /** For the topics that are to be copied again; see `CopyGoal`. */
+  readonly recopyUpToMs: number;
 }
 
 class Round {
@@ -127,6 +128,8 @@ class Round {
   readonly #start: RoundStart;
   readonly #logs: Map<string, StoredLog>;
   readonly #uploads = new Uploads();
+  /** The topics whose stored records the cluster has lost. */
+  readonly #truncated = new Set<string>();
   #draftMs: number;
   /** When all bytes so far would have been fetched at the permitted rate. */
   #dueMs = 0;
@@ -156,10 +159,16 @@ class Round {
     const { number, parent } = this.#start;
     for (let pass = 1; ; pass++) {
       const cut = await takeCut(archive.env, this.#source, selection);
-      if (parent !== null && numberOf(parent.id) !== after) requireSameSource(archive.store.url, parent, cut);
+      if (parent !== null && numberOf(parent.id) !== after)
+        requireSameSource(archive.store.url, parent, cut, selection);
       const { topics, problems } = await describeTopics(archive.env, this.#source, cut, parent);
-      const copied = await this.#copy(cut, topics);
+      const copied = await this.#copy(cut, topics, pass === 1 ? (parent?.topics ?? []) : []);
       if (copied.isDisturbed && pass < passesMax) continue;
+      if (this.#truncated.size > 0)
+        problems.push(
+          `the cluster has lost records of ${someOf([...this.#truncated])} that checkpoint ${number - 1} ` +
+            "has. To save them before it expires, restore the topic from there with --as",
+        );
       const id = timedIdOf(number, cut.takenMs, archive.randomText());
       const found = { id, cut, topics, logs: this.#logs, problems: [...problems, ...copied.problems] };
       return await assemble(archive, this.#source, selection, parent, found);
@@ -167,11 +176,21 @@ class Round {
   }
 
   /** `isDisturbed` is true if another pass is likely to do better. */
-  async #copy(cut: Cut, topics: readonly CutTopic[]): Promise<{ isDisturbed: boolean; problems: string[] }> {
+  async #copy(
+    cut: Cut,
+    topics: readonly CutTopic[],
+    earlier: readonly StoredTopic[],
+  ): Promise<{ isDisturbed: boolean; problems: string[] }> {
     const copies = new Map<string, LogCopy>();
     const offline: string[] = [];
+    const before = new Map(earlier.map((topic) => [topic.folder, topic]));
     let total = 0;
-    for (const topic of topics)
+    for (const topic of topics) {
+      const rules = {
+        tombstoneMs: tombstoneMsOf(settingsOf(topic)),
+        earlierTombstoneMs: tombstoneMsOf(settingsOf(before.get(topic.folder) ?? topic)),
+        recopyUpToMs: this.#options.recopies?.(topic.name) ? this.#start.recopyUpToMs : -1,
+      };
       for (let partition = 0; partition < topic.partitions; partition++) {
         const { folder, ...at } = placeOf(topic, partition);
         const range = cut.partitions.get(topicPartitionKey(at));
@@ -180,13 +199,14 @@ class Round {
           continue;
         }
         const facts = { topicId: topic.topicId, takenMs: cut.takenMs };
-        const goal = { ...at, ...range, ...facts, tombstoneMs: tombstoneMsOf(settingsOf(topic)) };
+        const goal = { ...at, ...range, ...facts, ...rules };
         copies.set(
           folder,
           new LogCopy(goal, this.#logs.get(folder), this.#depsOf(folder, { ...at, ...facts })),
         );
         total += range.end;
       }
+    }
     const reached = (): number => copies.values().reduce((sum, { log }) => sum + log.end, 0);
     const first = reached();
     const { bytesPerSecond = Number.POSITIVE_INFINITY, onProgress } = this.#options;
@@ -202,13 +222,19 @@ class Round {
     });
     await this.#uploads.done();
     for (const [folder, copy] of copies) {
-      const earlier = this.#start.logs.get(folder);
+      const stored = this.#start.logs.get(folder);
       // A new copy that has failed must not replace a longer one.
-      const isWorse = errors.has(copy) && earlier !== undefined && earlier.end > copy.log.end;
-      this.#logs.set(folder, isWorse ? earlier : copy.log);
+      const isWorse = errors.has(copy) && stored !== undefined && stored.end > copy.log.end;
+      this.#logs.set(folder, isWorse ? stored : copy.log);
+      if (copy.events.has("truncated") && stored !== undefined) this.#truncated.add(copy.topic);
     }
     const all = [...copies.values()];
-    this.#report(all);
+    // Streams deletes the records of its repartition topics as soon as it has processed them.
+    const missed = topicsOf(
+      all.filter((one) => one.events.has("missed") && !one.topic.endsWith("-repartition")),
+    );
+    if (missed)
+      this.#options.onMessage("warning", `records of ${missed} were deleted before any checkpoint had them`);
     return {
       isDisturbed: all.some((one) => one.isOvertaken) || (errors.size > 0 && (await this.#hasMoved(cut))),
       problems: problemsOf(all, errors, offline),
@@ -271,26 +297,6 @@ class Round {
     this.#dueMs = Math.max(this.#dueMs, clock.monotonicMs() - 500) + 1_000 * seconds;
     await this.#source.cluster.sleeper.sleep(Math.max(0, this.#dueMs - clock.monotonicMs()));
   }
-
-  #report(copies: readonly LogCopy[]): void {
-    const { onMessage } = this.#options;
-    const truncated = topicsWith(copies, "truncated");
-    if (truncated)
-      onMessage(
-        "warning",
-        `the cluster has lost records of ${truncated}; only earlier checkpoints have them`,
-      );
-    // Streams deletes the records of its repartition topics as soon as it has processed them.
-    const missed = topicsWith(
-      copies.filter(({ topic }) => !topic.endsWith("-repartition")),
-      "missed",
-    );
-    if (missed) onMessage("warning", `records of ${missed} were deleted before any checkpoint had them`);
-  }
-}
-
-function topicsWith(copies: readonly LogCopy[], event: CopyEvent): string {
-  return topicsOf(copies.filter(({ events }) => events.has(event)));
 }
 
 function topicsOf(copies: readonly LogCopy[]): string {
