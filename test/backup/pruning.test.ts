@@ -54,7 +54,7 @@ it("keeps a deleted topic until its last checkpoint expires, and then names it",
   expect((await site.plan({ topics: ["t"] })).checkpoint.id).toMatch(/^0+3-/);
   await source.world.runFor(minute);
   await site.backUp();
-  expect((await site.prune(1_000)).lostTopics).toEqual(["t"]);
+  expect((await site.prune(1_000)).lostTopics).toEqual([expect.stringMatching(/^t up to checkpoint 3 /)]);
   expect(site.keys("topics/")).toEqual([]);
   expect((await site.backUp()).formerTopics).toEqual([]);
 });

@@ -77,10 +77,16 @@ it("does not guess between a deleted topic and the one that a producer has creat
   await create(source);
   await site.backUp();
   await expect(site.plan({ into: source, topics: ["t"] })).rejects.toThrow(
-    "Add --checkpoint 1 for one that was deleted after it, or --checkpoint 2 for the latest",
+    /--checkpoint 1: t up to .* with 3 offsets\n.*--checkpoint 2: the newest one, with 0 offsets/,
   );
-  await site.restore({ into: source, topics: ["t"], number: 1 });
+  await write(source, ["stray"]);
+  const flags = { into: source, topics: ["t"], number: 1 };
+  await expect(site.restore(flags)).rejects.toThrow("delete it, and restore with --checkpoint 1.");
+  await remove(source);
+  await site.restore(flags);
   expect(await read(source)).toEqual(abc);
+  await site.backUp();
+  expect((await site.plan({ topics: ["t"] })).checkpoint.id, "the choice is made").toMatch(/^0+3-/);
 });
 
 it("overwrites no topic, but restores beside it", async () => {

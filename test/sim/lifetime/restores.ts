@@ -22,7 +22,7 @@ const attemptsMax = 12;
 /** The messages that name another checkpoint. Of several deleted topics, the operator means the last. */
 const choices = [
   /the last one without problems is checkpoint (\d+)/,
-  /.*--checkpoint (\d+) for one that was deleted/,
+  /.*--checkpoint (\d+): \S+ up to/s,
   /To finish that restore, add --checkpoint (\d+)/,
 ];
 

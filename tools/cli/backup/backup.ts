@@ -4,16 +4,20 @@ import type { Command } from "commander";
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import { Damage } from "../../operations/backup/archive.ts";
 import { checkpointText, numberOf, timeOf } from "../../operations/backup/checkpoint.ts";
-import { chosenId, deletedTopics, requireCheckpoint } from "../../operations/backup/choose-checkpoint.ts";
+import {
+  chosenId,
+  type DeletedTopic,
+  deletedText,
+  deletedTopics,
+  requireCheckpoint,
+} from "../../operations/backup/choose-checkpoint.ts";
 import { prune } from "../../operations/backup/prune.ts";
 import { problemsOf } from "../../operations/backup/restore-plan.ts";
 import { bytesOf, Verifier } from "../../operations/backup/verify.ts";
-import { someOf } from "../../operations/mirror/ends.ts";
 import { listText } from "../mirror/output.ts";
 import { type ExecuteOptions, isExecuted, notExecuted, wholeNumber } from "../options/options.ts";
 import { bytesText, countText } from "../output/amounts.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
-import { visible } from "../output/visible.ts";
 import {
   type ChoiceFlags,
   choiceOf,
@@ -73,7 +77,7 @@ async function list(url: string, flags: JsonFlag & { last: number }): Promise<vo
     const ids = await archive.requireIds();
     const shown = ids.slice(-flags.last);
     const rows: Listed[] = [];
-    let deleted: { name: string; lastCheckpoint: number }[] = [];
+    let deleted: DeletedTopic[] = [];
     await forEachAtOnce([...shown.entries()], checkpointsAtOnce, async ([at, id]) => {
       const found = await archive.checkpoint(id);
       const common = { number: numberOf(id), time: new Date(timeOf(id)).toISOString().replace(".000", "") };
@@ -85,10 +89,10 @@ async function list(url: string, flags: JsonFlag & { last: number }): Promise<vo
         contents: { topics: topics.length, groups: groups.length, bytes: bytesOf(topics) },
         problems,
       };
-      if (id === ids.at(-1))
-        deleted = deletedTopics(found, ids).map(({ name, number }) => ({ name, lastCheckpoint: number }));
+      if (id === ids.at(-1)) deleted = deletedTopics(found, ids);
     });
-    if (flags.json) return printJson({ total: ids.length, checkpoints: rows, deletedTopics: deleted });
+    const former = deleted.map(({ name, number, offsets }) => ({ name, lastCheckpoint: number, offsets }));
+    if (flags.json) return printJson({ total: ids.length, checkpoints: rows, deletedTopics: former });
     const cells = rows.map(({ number, time, contents, problems }) => [
       number,
       time,
@@ -101,10 +105,7 @@ async function list(url: string, flags: JsonFlag & { last: number }): Promise<vo
     const sections = [
       table(["CHECKPOINT", "TAKEN", "TOPICS", "GROUPS", "SIZE", "PROBLEMS"], cells),
       listText(`Problems of checkpoint ${flawed?.number}`, flawed?.problems ?? []),
-      listText(
-        "Deleted topics",
-        deleted.map(({ name, lastCheckpoint }) => `${name}: up to checkpoint ${lastCheckpoint}`),
-      ),
+      listText("Deleted topics", deleted.map(deletedText)),
     ];
     print(sections.filter(Boolean).join("\n\n"));
     if (shown.length < ids.length)
@@ -160,7 +161,6 @@ async function pruneOld(url: string, flags: Partial<ExecuteOptions> & { keep: nu
   if (result.problems.length > 0) process.exitCode = 1;
   if (flags.json) return printJson({ ...result, oldest: numberOf(result.oldest), executed: executes });
   print(`${executes ? "pruned" : "would prune"} ${prunedText(result)}`);
-  if (result.lostTopics.length > 0)
-    print(`these deleted topics expire with them: ${visible(someOf(result.lostTopics, 20))}`);
+  if (result.lostTopics.length > 0) print(listText("Deleted topics that expire", result.lostTopics));
   if (!executes) progress(notExecuted);
 }

@@ -3,9 +3,10 @@ import { type Command, Option } from "commander";
 import { messageOf } from "../../../base/message-of.ts";
 import { collectForBuffers, limitDeadBuffers } from "../../../base/real/garbage-collection.ts";
 import { typedCommand } from "../../../base/shell-command.ts";
+import { hasBrokerCode } from "../../../client/errors.ts";
 import { topicNameProblem } from "../../../proto/topic-name.ts";
 import { whyNotCopied } from "../../../services/config/topic-settings.ts";
-import { checkpointText, numberOf } from "../../operations/backup/checkpoint.ts";
+import { checkpointText, numberOf, offsetsIn } from "../../operations/backup/checkpoint.ts";
 import { Restore, type RestoreResult } from "../../operations/backup/restore.ts";
 import { planRestore, type RestoreAction, type RestorePlan } from "../../operations/backup/restore-plan.ts";
 import { bytesOf } from "../../operations/backup/verify.ts";
@@ -110,7 +111,12 @@ async function restore(url: string, topics: string[], flags: RestoreFlags): Prom
       if (flags.json)
         printJson({ ...planFacts(plan), executed: true, raised: result.raised, skipped, adopted });
     }),
-  );
+  ).catch((error) => {
+    if (!hasBrokerCode(error, "CLUSTER_AUTHORIZATION_FAILED")) throw error;
+    throw new Error("a restore needs ALTER on the cluster, which this login lacks; use an administrator's", {
+      cause: error,
+    });
+  });
 }
 
 function planFacts({ checkpoint, topics, groups, acls, ...texts }: RestorePlan): object {
@@ -136,7 +142,7 @@ function planText({ checkpoint, topics, groups, acls, problems, notes, conflicts
     name === stored.name ? name : `${stored.name} as ${name}`,
     stored.partitions.length,
     action === "create" || action === "restart" ? replicationFactor : null,
-    stored.partitions.reduce((sum, { start, end }) => sum + end - start, 0),
+    offsetsIn(stored),
     bytesText(bytesOf([stored])),
     actionTexts[action],
   ]);

@@ -6,6 +6,7 @@ import { onStopSignal } from "../../../base/real/stop-signals.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import type { Archive } from "../../operations/backup/archive.ts";
 import { checkpointText, numberOf } from "../../operations/backup/checkpoint.ts";
+import { deletedTopics } from "../../operations/backup/choose-checkpoint.ts";
 import { type PruneResult, prune } from "../../operations/backup/prune.ts";
 import { bytesOf } from "../../operations/backup/verify.ts";
 import { BackupWriter } from "../../operations/backup/writer.ts";
@@ -178,11 +179,11 @@ class BackupJob {
     const source = connectEnd(env, { clientId: "ottla-backup", ...connectionOf(flags) });
     const close = (): void => source.cluster.close();
     signal.addEventListener("abort", close);
-    const { checkpoint, isWritten, addedBytes } = await this.#writer.round(source).finally(() => {
+    const { checkpoint, parentId, isWritten, addedBytes } = await this.#writer.round(source).finally(() => {
       signal.removeEventListener("abort", close);
       close();
     });
-    const { id, topics, groups, problems, notes, formerTopics } = checkpoint;
+    const { id, topics, groups, problems, notes } = checkpoint;
     const number = numberOf(id);
     if (!isWritten) {
       say("warning", `another run has written checkpoint ${number} first, so this one's upload is not used`);
@@ -195,7 +196,7 @@ class BackupJob {
     for (const text of problems) say("warning", `checkpoint ${number} has a problem: ${text}`);
     for (const text of notes) if (!this.#notes.includes(text)) say("info", text);
     this.#notes = notes;
-    const gone = formerTopics.filter((one) => one.number === number - 1).map(({ name }) => name);
+    const gone = deletedTopics(checkpoint, parentId === null ? [] : [parentId]).map(({ name }) => name);
     if (gone.length > 0) say("warning", `checkpoint ${number - 1} is the last that has ${someOf(gone, 20)}`);
     return problems.length === 0;
   }
@@ -206,8 +207,7 @@ class BackupJob {
     if (flags.keep === undefined) return true;
     const result = await prune(archive, { keepMs: flags.keep, executes: true });
     if (result.checkpoints + result.objects > 0) say("info", `pruned ${prunedText(result)}`);
-    if (result.lostTopics.length > 0)
-      say("warning", `deleted topics have expired: ${someOf(result.lostTopics, 20)}`);
+    for (const text of result.lostTopics) say("warning", `a deleted topic has expired: ${text}`);
     for (const text of result.problems) say("warning", text);
     return result.problems.length === 0;
   }

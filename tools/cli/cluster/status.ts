@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { typedCommand } from "../../../base/shell-command.ts";
 import type { ClusterDescription } from "../../../client/index.ts";
+import { isRestore } from "../../../proto/mirror.ts";
 import { firstTexts, type MirrorSummary } from "../../operations/mirror/summary.ts";
 import { type ClusterReport, isUp } from "../../operations/status/cluster-report.ts";
 import { isSetAside } from "../../operations/status/findings.ts";
@@ -112,8 +113,14 @@ function show(report: ClusterReport, notes: readonly string[], mirrors: MirrorSu
 
 function showMirrors({ sources, problems, notes }: MirrorSummary): void {
   for (const { clusterId, topics, failing, lag, caughtUpAgoMs, reportedAgoMs } of sources) {
+    const counted = `${countText(topics)} ${topics === 1 ? "topic" : "topics"}`;
+    if (isRestore({ sourceClusterId: clusterId })) {
+      const facts = `${counted} read-only, last report ${spanText(reportedAgoMs)} ago`;
+      print(`unfinished restore: ${facts}. If \`ottla backup restore\` has stopped, run it again`);
+      continue;
+    }
     const facts = [
-      `${countText(topics)} ${topics === 1 ? "topic" : "topics"}`,
+      counted,
       `${countText(failing)} failing`,
       caughtUpAgoMs === null ? "not caught up yet" : `caught up ${spanText(caughtUpAgoMs)} ago`,
       `last report ${spanText(reportedAgoMs)} ago${lag === null ? "" : ` with lag ${countText(lag)}`}`,

@@ -48,6 +48,7 @@ export interface FormerTopic {
   readonly name: string;
   readonly topicId: string;
   readonly number: number;
+  readonly offsets: number;
 }
 
 export interface Checkpoint {
@@ -119,6 +120,11 @@ export function logFolder({ folder }: Pick<StoredTopic, "folder">, partition: nu
 export function parseSpanKey(key: string): { folder: string; id: string } | null {
   const match = spanKey.exec(key);
   return match && { folder: match[1]!, id: match[2]! };
+}
+
+/** An upper bound for its records, since markers and compacted records count. */
+export function offsetsIn({ partitions }: StoredTopic): number {
+  return partitions.reduce((sum, { start, end }) => sum + end - start, 0);
 }
 
 export function settingsOf({ settings }: Pick<StoredTopic, "settings">): {

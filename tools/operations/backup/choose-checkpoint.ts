@@ -7,6 +7,8 @@ import {
   checkpointText,
   type FormerTopic,
   numberOf,
+  offsetsIn,
+  type StoredTopic,
   settingsOf,
   timeOf,
 } from "./checkpoint.ts";
@@ -37,18 +39,36 @@ export async function requireCheckpoint(archive: Archive, id: string): Promise<C
   throw new Error(`${found.message}; ${whole}. Choose another with --checkpoint`);
 }
 
-/** The deleted topics that older checkpoints still have, except those that have been restored since. */
-export function deletedTopics({ topics, formerTopics }: Checkpoint, ids: readonly string[]): FormerTopic[] {
-  const restored = new Set(
-    topics.flatMap((topic) =>
-      originsIn(settingsOf(topic)).map((one) => `${topic.name} ${one.slice(one.lastIndexOf(":") + 1)}`),
-    ),
-  );
-  const kept = new Set(ids.map(numberOf));
-  return formerTopics.filter(
-    ({ name, topicId, number }) => kept.has(number) && !restored.has(`${name} ${topicId}`),
+function originIds(topic: StoredTopic): string[] {
+  return originsIn(settingsOf(topic)).map((one) => one.slice(one.lastIndexOf(":") + 1));
+}
+
+function isRestoredFrom(topic: StoredTopic, former: readonly FormerTopic[]): boolean {
+  return originIds(topic).some((id) =>
+    former.some(({ name, topicId }) => name === topic.name && topicId === id),
   );
 }
+
+export interface DeletedTopic extends FormerTopic {
+  readonly checkpointId: string;
+}
+
+/** The deleted topics that older checkpoints still have, except those that have been restored since. */
+export function deletedTopics({ topics, formerTopics }: Checkpoint, ids: readonly string[]): DeletedTopic[] {
+  const restored = new Set(topics.flatMap((topic) => originIds(topic).map((id) => `${topic.name} ${id}`)));
+  const kept = new Map(ids.map((id) => [numberOf(id), id]));
+  return formerTopics
+    .filter(({ name, topicId, number }) => kept.has(number) && !restored.has(`${name} ${topicId}`))
+    .map((one) => ({ ...one, checkpointId: kept.get(one.number)! }));
+}
+
+/** As in "orders up to checkpoint 41 (2027-01-04T21:15:00Z), with 5,050 offsets". */
+export function deletedText({ name, checkpointId, offsets }: DeletedTopic): string {
+  return `${name} up to ${checkpointText(checkpointId)}, with ${offsetsText(offsets)}`;
+}
+
+const offsetsText = (count: number): string =>
+  `${count.toLocaleString("en")} offset${count === 1 ? "" : "s"}`;
 
 /**
  * The newest checkpoint that has the named topics, even if they have been deleted since. A producer may have
@@ -61,16 +81,25 @@ export async function newestWith(
 ): Promise<Checkpoint> {
   const newest = await requireCheckpoint(archive, ids.at(-1)!);
   const isNamed = matcher(patterns);
-  const deleted = deletedTopics(newest, ids).filter(({ name }) => isNamed(name));
+  // By restoring a topic, the operator has chosen among those of its name.
+  const chosen = new Set(
+    newest.topics.filter((one) => isRestoredFrom(one, newest.formerTopics)).map(({ name }) => name),
+  );
+  const deleted = deletedTopics(newest, ids).filter(({ name }) => isNamed(name) && !chosen.has(name));
   if (deleted.length === 0) return newest;
   const names = [...newest.topics, ...deleted].map(({ name }) => name);
   const twice = deleted.findLast(({ name }) => names.indexOf(name) !== names.lastIndexOf(name));
   if (twice !== undefined) {
     const all = deleted.filter(({ name }) => name === twice.name).slice(-5);
-    const choices = all.map(({ number }) => `--checkpoint ${number} for one that was deleted after it`);
-    if (newest.topics.some(({ name }) => name === twice.name))
-      choices.push(`--checkpoint ${numberOf(newest.id)} for the latest`);
-    throw new Error(`the backup has several topics named ${twice.name}. Add ${choices.join(", or ")}`);
+    const choices = all.map((one) => `--checkpoint ${one.number}: ${deletedText(one)}`);
+    const latest = newest.topics.find(({ name }) => name === twice.name);
+    if (latest !== undefined)
+      choices.push(
+        `--checkpoint ${numberOf(newest.id)}: the newest one, with ${offsetsText(offsetsIn(latest))}`,
+      );
+    throw new Error(
+      [`the backup has several topics named ${twice.name}. Add one of`, ...choices].join("\n  "),
+    );
   }
   const number = deleted.reduce((least, one) => Math.min(least, one.number), numberOf(newest.id));
   // Going back would silently cost the other topics their newer records.

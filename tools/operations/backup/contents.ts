@@ -24,6 +24,7 @@ import {
   isTimedId,
   logFolder,
   numberOf,
+  offsetsIn,
   type StoredGroup,
   type StoredTopic,
 } from "./checkpoint.ts";
@@ -161,7 +162,7 @@ export async function assemble(
     acls: Array.isArray(acls) ? acls : [],
     formerTopics: await formerTopics(archive, parent, topics),
     problems,
-    notes: notesOn(cut, groups, selection),
+    notes: notesOn(cut, selection),
     lastClean: problems.length === 0 ? numberOf(id) : (parent?.lastClean ?? 0),
   };
 }
@@ -218,7 +219,12 @@ async function formerTopics(
   const number = numberOf(parent.id);
   const former = [
     ...parent.formerTopics,
-    ...parent.topics.map(({ name, topicId }) => ({ name, topicId, number })),
+    ...parent.topics.map((one) => ({
+      name: one.name,
+      topicId: one.topicId,
+      number,
+      offsets: offsetsIn(one),
+    })),
   ].filter((one) => !present.has(identityOf(one)));
   if (former.length === 0) return former;
   const { objects } = await store.list({ prefix: checkpointsPrefix });
@@ -226,7 +232,7 @@ async function formerTopics(
   return former.filter((one) => oldest === undefined || one.number >= numberOf(oldest));
 }
 
-function notesOn({ source, topics }: Cut, groups: readonly StoredGroup[], selection: Selection): string[] {
+function notesOn({ source, topics }: Cut, selection: Selection): string[] {
   const names = source.topics.map(({ name }) => name);
   const selected = new Set(topics.map(({ name }) => name));
   const isWanted = matcher(selection.topics.length === 0 ? [".*"] : selection.topics);
@@ -234,17 +240,12 @@ function notesOn({ source, topics }: Cut, groups: readonly StoredGroup[], select
   const unnamed = names.filter(
     (name) => isWanted(name) && !isExcluded(name) && !selected.has(name) && !name.startsWith("__"),
   );
-  const repeating = groups.filter((one) => one.isShare && one.offsets.some(({ progress }) => !progress));
   return [
-    ...unnamed.map((name) => `topic ${name} is included only if --topics names it: ${whyOnlyByName(name)}`),
+    ...unnamed.map(
+      (name) => `${name} is backed up only if \`run --topics\` names it: ${whyOnlyByName(name)}`,
+    ),
     ...selection.topics
       .filter((pattern) => !names.some(matcher([pattern])))
       .map((pattern) => `--topics ${pattern} matches no topic that this login may see`),
-    ...(repeating.length > 0
-      ? [
-          "after a restore, these share groups repeat everything from their oldest unfinished record on: " +
-            someOf(repeating.map(({ id }) => id)),
-        ]
-      : []),
   ];
 }

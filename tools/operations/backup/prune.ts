@@ -18,6 +18,7 @@ import {
   timeOf,
   topicsPrefix,
 } from "./checkpoint.ts";
+import { deletedText, deletedTopics } from "./choose-checkpoint.ts";
 
 export interface PruneOptions {
   readonly keepMs: number;
@@ -62,13 +63,13 @@ export async function prune(archive: Archive, options: PruneOptions): Promise<Pr
   );
   const kept = roots.length === 0 ? 0 : numberOf(roots[0]!.id);
   const expired = ids.filter((id) => numberOf(id) < kept);
-  const lost = roots[0]?.formerTopics.filter(({ number }) => number >= numberOf(ids[0]!)) ?? [];
+  const lost = roots.length === 0 ? [] : deletedTopics(roots[0]!, ids);
   const result: PruneResult = {
     oldest: ids[expired.length]!,
     checkpoints: expired.length,
     objects: 0,
     bytes: 0,
-    lostTopics: [...new Set(lost.map(({ name }) => name))],
+    lostTopics: lost.map(deletedText),
     problems,
   };
   const remove = async (keys: string[]): Promise<void> => {

@@ -99,7 +99,7 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
     selected.flatMap((one) => present.get(nameOf(one)) ?? []),
     "end",
   );
-  const notes = [...checkpoint.notes];
+  const notes = selection.topics.length === 0 ? [...checkpoint.notes] : [];
   const conflicts: string[] = [];
   const topics: PlannedTopic[] = [];
   for (const stored of selected) {
@@ -114,21 +114,13 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
     const layout = layoutOf(ends, stored, selection, cluster.addresses.length);
     topics.push({ name, action, stored, present: present.get(name), ...layout });
   }
-  const taken = topics.filter(({ action }) => action === "conflict").map(({ name }) => name);
-  if (taken.length > 0)
-    conflicts.push(
-      `this cluster has other topics named ${someOf(taken, 10)}. Add them to --exclude-topics, or restore ` +
-        `each under another name with --as${earlierRestoreText(topics, ids)}`,
-    );
+  const taken = topics.filter(({ action }) => action === "conflict");
+  if (taken.length > 0) conflicts.push(takenText(taken, checkpoint, ids, selection));
   const pending = topics.filter(({ action }) => action !== "done" && action !== "conflict");
   const groups = groupsOf(checkpoint, pending, selection);
   conflicts.push(...(await readersOf(target, groups)));
   const { acls, ...ofAcls } = await planAcls(target, checkpoint, topics, request);
-  if (
-    groups.some(({ offsets }) => offsets.some(({ progress }) => progress)) &&
-    !(await takesProgress(target))
-  )
-    notes.push("share groups will repeat finished records, unless you run `ottla cluster upgrade` first");
+  notes.push(...(await queueNotes(target, groups)));
   notes.push(...(await keptLayouts(target, topics)));
   if (topics.some(({ action }) => action === "resume") && checkpoint.id !== ids.at(-1))
     notes.push(`this continues an earlier restore, although the newest is ${checkpointText(ids.at(-1)!)}`);
@@ -138,7 +130,9 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
       "deleted topics are in older checkpoints, and can be restored by name: " +
         someOf(deleted.map(({ name, number }) => `${name} (${number})`)),
     );
-  const left = pending.flatMap(({ name, settings }) => settings.left.map((text) => ({ name, text })));
+  const left = pending
+    .filter(({ name }) => name !== schemasTopic)
+    .flatMap(({ name, settings }) => settings.left.map((text) => ({ name, text })));
   for (const [text, all] of Map.groupBy(left, (one) => one.text))
     notes.push(`not restored: ${text} (${someOf(all.map(({ name }) => name))})`);
   return {
@@ -152,14 +146,40 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
   };
 }
 
-/** A restore that was killed in its last steps has made its topics writable, and the backup has moved on. */
-function earlierRestoreText(topics: readonly PlannedTopic[], ids: readonly string[]): string {
-  const taken = topics.filter(({ action }) => action === "conflict");
-  const id = ids.find((one) =>
-    taken.every(({ present }) => present?.mirror?.sourceClusterId === restorePrefix + one),
+function takenText(
+  taken: readonly PlannedTopic[],
+  { id }: Checkpoint,
+  ids: readonly string[],
+  selection: Selection,
+): string {
+  const { name, stored, present } = taken[0]!;
+  const start = `this cluster has other topics named ${someOf(
+    taken.map((one) => one.name),
+    10,
+  )}`;
+  const beside = "restore each under another name with --as";
+  const remedy =
+    selection.topics.length === 1 && taken.length === 1
+      ? "Restore beside it with --as"
+      : `Add them to --exclude-topics, or ${beside}`;
+  // A restore that was killed in its last steps has made its topics writable, and the backup has moved on.
+  const earlier = ids.find((one) =>
+    taken.every((topic) => topic.present!.mirror?.sourceClusterId === restorePrefix + one),
   );
-  if (id === undefined) return "";
-  return `. They come from ${checkpointText(id)}. To finish that restore, add --checkpoint ${numberOf(id)}`;
+  if (earlier !== undefined)
+    return (
+      `${start}. ${remedy}. They come from ${checkpointText(earlier)}. ` +
+      `To finish that restore, add --checkpoint ${numberOf(earlier)}`
+    );
+  const isRecreated =
+    name === stored.name && present!.topicId !== stored.topicId && present!.mirror === undefined;
+  if (!isRecreated || selection.topics.length === 0) return `${start}. ${remedy}`;
+  return (
+    `${start}. ${remedy}. If a client has created ${name} again by accident: stop its clients, save its ` +
+    `records with \`ottla consume ${name} --from-beginning --to-end --json --isolation-level ` +
+    `read_committed > ${name}.jsonl\`, delete it, and restore with --checkpoint ${numberOf(id)}. Then ` +
+    `append them with \`ottla produce ${name} --records < ${name}.jsonl\``
+  );
 }
 
 export function problemsOf({ problems, lastClean }: Checkpoint, ids: readonly string[]): string[] {
@@ -217,6 +237,7 @@ function selectedTopics({ id, topics }: Checkpoint, { selection, newName }: Rest
   const isExcluded = matcher(selection.excludeTopics);
   const included = topics.filter(({ name }) => !isExcluded(name));
   const named = included.filter(({ name }) => patterns.length === 0 || isNamed(name));
+  if (named.length === 0 && topics.length > 0) throw new Error("--exclude-topics leaves nothing to restore");
   if (newName !== undefined && (named.length !== 1 || patterns.length === 0))
     throw new Error("--as needs the name of exactly one topic");
   const schemas = included.find(({ name, partitions }) => name === schemasTopic && partitions[0]!.end > 0);
@@ -346,6 +367,16 @@ async function readersOf(target: AdminCalls, groups: readonly StoredGroup[]): Pr
     return group.members.some((one) => isShare || one.subscribedTopics.some((name) => topics.has(name)));
   });
   return active.length === 0 ? [] : [stopGroupsText(active.map(({ id }) => id))];
+}
+
+async function queueNotes(target: AdminCalls, groups: readonly StoredGroup[]): Promise<string[]> {
+  const queues = groups.filter(({ isShare, offsets }) => isShare && offsets.length > 0);
+  if (queues.length === 0) return [];
+  const isExact = await takesProgress(target);
+  const repeating = queues.filter(({ offsets }) => !isExact || offsets.some(({ progress }) => !progress));
+  if (repeating.length === 0) return [];
+  const ids = someOf(repeating.map(({ id }) => id));
+  return [`these share groups will repeat everything from their oldest unfinished record on: ${ids}`];
 }
 
 export function stopGroupsText(ids: readonly string[]): string {

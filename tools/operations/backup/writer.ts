@@ -46,6 +46,8 @@ export interface BackupOptions {
 
 export interface RoundResult {
   readonly checkpoint: Checkpoint;
+  /** The checkpoint that it follows. */
+  readonly parentId: string | null;
   /** False if another run was faster. `checkpoint` was not written then. */
   readonly isWritten: boolean;
   readonly addedBytes: number;
@@ -91,7 +93,7 @@ export class BackupWriter {
       this.newest = checkpoint;
       this.#isSettled = true;
     }
-    return { checkpoint, isWritten, addedBytes: round.addedBytes };
+    return { checkpoint, parentId, isWritten, addedBytes: round.addedBytes };
   }
 
   /** `parent` is the newest one that can be read. */
