@@ -14,7 +14,7 @@ export interface RetryOptions {
   onRetry?(message: string): void;
 }
 
-/** The first deadline of a call. A put gets more for its size; the size of a get is not known. */
+/** The first deadline of a call. It is extended for the bytes of all puts in flight, which share the link. */
 const deadlineMs = 20_000;
 const bytesPerMs = 250;
 /** Each missed deadline doubles the next one, up to this factor. */
@@ -23,10 +23,10 @@ const growthMax = 32;
 export function retryingStore(store: ObjectStore, options: RetryOptions): ObjectStore {
   const { clock, random } = options.env;
   const closed = new AbortController();
+  let putBytes = 0;
 
   async function call<T>(
     action: string,
-    bytes: number,
     own: AbortSignal | undefined,
     run: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
@@ -40,12 +40,15 @@ export function retryingStore(store: ObjectStore, options: RetryOptions): Object
     let growth = 1;
     while (!signal.aborted) {
       const attempt = new AbortController();
-      const timeoutMs = (deadlineMs + bytes / bytesPerMs) * growth;
       try {
-        return await withTimeout(clock, timeoutMs, untilAborted(signal, run(attempt.signal), aborted), () => {
-          growth = Math.min(2 * growth, growthMax);
-          const message = `Could not ${action}: timed out after ${seconds(timeoutMs)}.`;
-          throw new StoreError(message, { isTransient: true });
+        const work = untilAborted(signal, run(attempt.signal), aborted);
+        return await withTimeout(clock, deadlineMs * growth, work, () => {
+          const extraMs = (putBytes / bytesPerMs) * growth;
+          return withTimeout(clock, extraMs, work, () => {
+            const message = `Could not ${action}: timed out after ${seconds(deadlineMs * growth + extraMs)}.`;
+            growth = Math.min(2 * growth, growthMax);
+            throw new StoreError(message, { isTransient: true });
+          });
         });
       } catch (error) {
         attempt.abort();
@@ -68,11 +71,13 @@ export function retryingStore(store: ObjectStore, options: RetryOptions): Object
     url,
     put(key, parts, own) {
       const bytes = parts.reduce((sum, part) => sum + part.length, 0);
-      return call(`write ${url}${key}`, bytes, own, (signal) => store.put(key, parts, signal));
+      putBytes += bytes;
+      const written = call(`write ${url}${key}`, own, (signal) => store.put(key, parts, signal));
+      return written.finally(() => (putBytes -= bytes));
     },
-    get: (key, own) => call(`read ${url}${key}`, 0, own, (signal) => store.get(key, signal)),
-    list: (query, own) => call(`list ${url}${query.prefix}`, 0, own, (signal) => store.list(query, signal)),
-    delete: (keys, own) => call(`delete from ${url}`, 0, own, (signal) => store.delete(keys, signal)),
+    get: (key, own) => call(`read ${url}${key}`, own, (signal) => store.get(key, signal)),
+    list: (query, own) => call(`list ${url}${query.prefix}`, own, (signal) => store.list(query, signal)),
+    delete: (keys, own) => call(`delete from ${url}`, own, (signal) => store.delete(keys, signal)),
     close() {
       closed.abort();
       store.close();

@@ -21,7 +21,7 @@ const filesAtOnce = 16;
 const transientCodes = new Set(["ABORT_ERR", "EAGAIN", "EBUSY", "EMFILE", "ENFILE", "ESTALE", "ETIMEDOUT"]);
 const noAccess = "Give this user access to the folder, or run the command as its owner.";
 const remedies: Readonly<Record<string, string>> = {
-  ENOSPC: "Free some space on that disk, or enlarge it.",
+  ENOSPC: "Enlarge that disk, or free some space, for example by keeping less.",
   EDQUOT: "Raise this user's disk quota.",
   EACCES: noAccess,
   EPERM: noAccess,

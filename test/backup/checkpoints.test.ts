@@ -1,5 +1,6 @@
 // test: what `ottla backup run` writes while its cluster, its store and its own process change.
 import { expect, it, vi } from "vitest";
+import type { BackupOptions } from "../../tools/operations/backup/writer.ts";
 import { everything } from "../../tools/operations/mirror/selection.ts";
 import {
   acl,
@@ -102,12 +103,21 @@ it.each([
   leader!.crash({ kind: "process" });
   await source.world.runFor(30_000);
   await write(source, values, "u");
+  await expect(site.backUp(killedAfterDraft())).rejects.toThrow("killed");
   expect((await site.backUp()).problems).toEqual([
     expect.stringContaining("the cluster has lost records of u that checkpoint 1 has"),
   ]);
   await site.restore();
   expect(await read(target, "u")).toEqual(["a", ...values].map((value, at) => `${at}:${value}`));
 });
+
+function killedAfterDraft(): Partial<BackupOptions> {
+  let fetches = 0;
+  const onProgress = (): void => {
+    if (++fetches === 2) throw new Error("killed");
+  };
+  return { sizes: { fetchBytes: 1, draftMs: 0 }, onProgress };
+}
 
 /** The leader comes first. */
 async function replicasIn(cluster: VirtualBrokers, topic: string) {
@@ -119,10 +129,12 @@ async function replicasIn(cluster: VirtualBrokers, topic: string) {
 it("keeps an offline partition as it was, says so, and continues with the others", async () => {
   const { site, source, target } = await withRecords({ sources: 3 });
   await site.run(source.admin.createTopics([{ name: "single", partitions: 1, replicationFactor: 1 }]));
-  await write(source, ["one"], "single");
+  await write(source, ["zero", "one"], "single");
   await site.backUp();
   await write(source, ["two"], "single");
-  await site.run(source.admin.alterGroupOffsets("g", [{ topic: "single", partition: 0, offset: 2 }]));
+  await site.run(source.admin.alterGroupOffsets("g", [{ topic: "single", partition: 0, offset: 3 }]));
+  const recopies = (topic: string): boolean => topic === "single";
+  await expect(site.backUp({ ...killedAfterDraft(), recopies })).rejects.toThrow("killed");
   (await replicasIn(source, "single"))[0]!.crash({ kind: "process" });
   await write(source, ["d"]);
   await site.backUp({ recopies: () => true });
@@ -132,8 +144,8 @@ it("keeps an offline partition as it was, says so, and continues with the others
   ]);
   await site.restore();
   expect(await read(target)).toHaveLength(4);
-  expect(await read(target, "single")).toEqual(["0:one"]);
-  expect(await committed(target)).toBe(1);
+  expect(await read(target, "single")).toEqual(["0:zero", "1:one"]);
+  expect(await committed(target)).toBe(2);
 });
 
 it("does not take a topic that it may no longer see for a deleted one", async () => {
@@ -277,16 +289,32 @@ it("refuses another cluster, also one with the same id and empty disks", async (
   await expect(site.backUp({ after: 1 }, target)).rejects.toThrow("--after 2");
 });
 
-it("refuses a selection that would drop topics from the backup", async () => {
-  const { site, source } = await withRecords();
+it("keeps a topic that a run does not select, until it is excluded", async () => {
+  const { site, source, target } = await withRecords();
   await create(source, {}, "other");
   await site.backUp();
   const selection = { ...everything, topics: ["other"] };
-  await expect(site.backUp({ selection })).rejects.toThrow("has topics that this run does not select: t.");
-  expect((await site.backUp({ selection, after: 1 })).formerTopics).toMatchObject([{ name: "t", number: 1 }]);
-  expect((await site.backUp({ selection: { ...everything, topics: ["typo"] }, after: 2 })).problems).toEqual([
-    expect.stringContaining("it has no topics"),
+  expect((await site.backUp({ selection })).problems).toEqual([
+    expect.stringContaining("t, which this run does not select"),
   ]);
+  await site.restore();
+  expect(await read(target)).toHaveLength(3);
+  expect(await site.backUp({ selection: { ...selection, excludeTopics: ["t"] } })).toMatchObject({
+    problems: [],
+    formerTopics: [{ name: "t", number: 2 }],
+  });
+  expect((await site.backUp({ selection: { ...everything, topics: ["typo"] } })).problems).toContainEqual(
+    expect.stringContaining("it has no topics"),
+  );
+});
+
+it("says so if its checkpoints vanish", async () => {
+  const { site } = await withRecords();
+  const round = site.writer();
+  await site.run(round());
+  site.bucket.objects.clear();
+  expect((await site.run(round())).addedBytes).toBeGreaterThan(0);
+  expect(site.messages).toEqual([expect.stringContaining("all checkpoints have vanished")]);
 });
 
 it("starts from scratch after a damaged checkpoint, and for topics that it is told to", async () => {

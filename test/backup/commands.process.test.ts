@@ -131,6 +131,25 @@ describe("ottla backup", () => {
     expect(await backupJson("verify", folder)).toMatchObject({ objects: 1, damage: [] });
   });
 
+  it.each([[[]], [["--every=1h"]]])(
+    "prunes although the store takes no more objects, with %j",
+    async (every) => {
+      const folder = copyOfArchive();
+      const run = ["run", folder, "--bootstrap", bootstrap];
+      const secondMs = Date.now();
+      await until("the second checkpoint is old enough", () => Date.now() > secondMs + 1_000);
+      await backupJson(...run);
+      const [partition] = globSync("topics/*/0", { cwd: folder });
+      rmSync(join(folder, partition!), { recursive: true });
+      writeFileSync(join(folder, partition!), "");
+      await using command = runCommand(["backup", ...run, "--recopy=orders", "--keep=1s", ...every]);
+      await until("it has pruned", () => command.output().includes("pruned checkpoints: 1"), {
+        state: command.output,
+      });
+      expect(filesIn(folder)).toHaveLength(2);
+    },
+  );
+
   it.each([
     [["list", "s3:/bucket"], 2, "Expected s3://BUCKET/PREFIX"],
     [["run", "ftp://127.0.0.1/backup"], 2, "unsupported scheme"],

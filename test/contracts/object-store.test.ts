@@ -178,6 +178,15 @@ describe("retryingStore", () => {
     expect(signals.map((signal) => signal?.aborted)).toEqual([true, true, false]);
   });
 
+  it("gives puts that share a slow link the time for all their bytes", async () => {
+    const { world, env, store } = inBucket();
+    let attempts = 0;
+    const put = () => new Promise<void>((resolve) => env.clock.after(40_000 + attempts++, resolve));
+    const slow = retryingStore({ ...store, put }, { env, patienceMs: 300_000 });
+    await world.run(Promise.all([..."abcdefgh"].map((key) => slow.put(key, [new Uint8Array(1e6)]))));
+    expect(attempts).toBe(8);
+  });
+
   it.each([{ stall: 1 }, { failBefore: 1 }])("aborts at once during %j", async (faults) => {
     const { world, env, bucket, store: plain } = inBucket();
     Object.assign(bucket, { faults, lateMaxMs: 1e12 });

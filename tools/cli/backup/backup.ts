@@ -141,7 +141,7 @@ async function verify(url: string, flags: JsonFlag & ChoiceFlags): Promise<void>
     const names = [...new Set(damage.map(({ held }) => held!.topic))].join();
     throw new Error(
       `${await verifier.newestWholeText(id, damage)}. New checkpoints need the same objects, until you ` +
-        `stop the backup and run it once with --recopy ${names}`,
+        `stop the backup and run it once with its usual flags and --recopy ${names}`,
     );
   });
 }

@@ -1,8 +1,10 @@
 // `ottla backup run`: writes one checkpoint, or one per interval until it is stopped.
 import type { Command } from "commander";
+import { Backoff } from "../../../base/backoff.ts";
 import { messageOf } from "../../../base/message-of.ts";
 import { collectForBuffers, limitDeadBuffers } from "../../../base/real/garbage-collection.ts";
 import { onStopSignal } from "../../../base/real/stop-signals.ts";
+import { StoreError } from "../../../base/store-error.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import type { Archive } from "../../operations/backup/archive.ts";
 import { checkpointText, numberOf } from "../../operations/backup/checkpoint.ts";
@@ -61,7 +63,7 @@ export function addRunCommand(backup: Command): void {
     .option("--recopy <patterns>", "copy these topics from scratch once, after damage", patterns)
     .option(
       "--after <number>",
-      "continue after this checkpoint, although it is of another cluster or has more topics",
+      "continue after this checkpoint, although it is of another cluster",
       wholeNumber(1),
     )
     .action(run);
@@ -136,9 +138,17 @@ class BackupJob {
   }
 
   async once(): Promise<void> {
-    const isClean = await this.#round();
+    const isClean = await this.#round().catch(async (error) => {
+      if (this.#mayBeFull(error)) await this.#prune().catch(() => {});
+      throw error;
+    });
     const isPruned = await this.#prune();
     if (!isClean || !isPruned) process.exitCode = 1;
+  }
+
+  /** Pruning is what lets a full store take checkpoints again. After other failures, the URL may be wrong. */
+  #mayBeFull(error: unknown): boolean {
+    return error instanceof StoreError && this.#writer.isOwnStore;
   }
 
   /** Failures are reported and retried. Pruning runs beside the rounds, so that it delays none. */
@@ -157,14 +167,24 @@ class BackupJob {
     if (flags.keep === undefined) say("info", "checkpoints are kept until `ottla backup prune` deletes them");
     let pruning: Promise<unknown> | null = null;
     let pruneAtMs = 0;
+    // A round that fails late leaves its uploads behind, so it is not repeated at a high rate.
+    const backoff = new Backoff({ baseMs: retryMs, maxMs: intervalMs }, env.random);
     while (!signal.aborted) {
       const startMs = performance.now();
-      const isDone = await attempt("round", () => this.#round().then(() => true));
-      if (isDone && pruning === null && startMs >= pruneAtMs) {
+      let mayPrune = true;
+      const isDone = await attempt("round", async () => {
+        await this.#round().catch((error) => {
+          mayPrune = this.#mayBeFull(error);
+          throw error;
+        });
+        backoff.reset();
+        return true;
+      });
+      if (mayPrune && pruning === null && startMs >= pruneAtMs) {
         pruneAtMs = startMs + Math.min(pruneMs, (flags.keep ?? pruneMs) / 4);
         pruning = attempt("pruning", () => this.#prune()).finally(() => (pruning = null));
       }
-      const waitMs = isDone ? startMs + intervalMs - performance.now() : Math.min(intervalMs, retryMs);
+      const waitMs = isDone ? startMs + intervalMs - performance.now() : backoff.nextMs();
       await sleep(env.clock, Math.max(0, waitMs), signal);
     }
     await pruning;

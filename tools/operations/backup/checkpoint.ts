@@ -75,6 +75,8 @@ export interface Draft {
   readonly parentId: string | null;
   /** By `logFolder`. */
   readonly logs: Readonly<Record<string, StoredLog>>;
+  /** The topics that were copied again because the cluster had lost records. */
+  readonly truncated: readonly string[];
 }
 
 export const checkpointsPrefix = "checkpoints/";

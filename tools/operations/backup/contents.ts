@@ -6,14 +6,7 @@ import { type TopicPartition, topicPartitionKey } from "../../../client/topic-pa
 import { rightToListGroups } from "../access/visibility.ts";
 import { aclsOf } from "../mirror/acl-facts.ts";
 import { someOf } from "../mirror/ends.ts";
-import {
-  groupFilter,
-  matcher,
-  type Selection,
-  schemasTopic,
-  topicFilter,
-  whyOnlyByName,
-} from "../mirror/selection.ts";
+import { groupFilter, matcher, type Selection, schemasTopic, whyOnlyByName } from "../mirror/selection.ts";
 import { readSettings } from "../mirror/topic-settings.ts";
 import type { Archive } from "./archive.ts";
 import {
@@ -30,7 +23,7 @@ import {
 } from "./checkpoint.ts";
 import type { Cut } from "./cut.ts";
 import { fittedGroups } from "./source-groups.ts";
-import { deniedNames } from "./source-topics.ts";
+import { deniedNames, type SourceTopics } from "./source-topics.ts";
 import { newLog, type StoredLog } from "./stored-log.ts";
 
 export interface CutTopic extends Omit<StoredTopic, "partitions"> {
@@ -47,34 +40,17 @@ const identityOf = ({ name, topicId }: Pick<StoredTopic, "name" | "topicId">): s
  * Container images give every cluster the same id, also one that has returned with empty disks. Its
  * checkpoints would hide the real ones from a restore, and then make them expire.
  */
-export function requireSameSource(
-  url: string,
-  parent: Checkpoint,
-  { source, topics }: Cut,
-  selection: Selection,
-): void {
+export function requireSameSource(url: string, parent: Checkpoint, source: SourceTopics): void {
   const present = new Set(source.topics.map(({ topicId }) => topicId));
   const known = [...parent.internalIds, ...parent.topics.map(({ topicId }) => topicId)];
-  const last = `${checkpointText(parent.id)} in ${url}`;
-  const override = `add --after ${numberOf(parent.id)}; the old checkpoints then expire as usual`;
-  if (source.clusterId !== parent.clusterId || (known.length > 0 && !known.some((id) => present.has(id)))) {
-    const sign =
-      source.clusterId === parent.clusterId ? "has none of its topics" : `has the id ${source.clusterId}`;
-    throw new Error(
-      `${last} is of cluster ${parent.clusterId}, and this cluster ${sign}. If it has lost its data, ` +
-        `restore it first. Then, as for any other cluster, use a new URL, or ${override}`,
-    );
-  }
-  const unselected = new Set(source.topics.map(identityOf)).difference(new Set(topics.map(identityOf)));
-  const isExcluded = matcher(selection.excludeTopics);
-  const dropped = parent.topics
-    .filter((one) => unselected.has(identityOf(one)) && !isExcluded(one.name))
-    .map(({ name }) => name);
-  if (dropped.length > 0)
-    throw new Error(
-      `${last} has topics that this run does not select: ${someOf(dropped)}. Give each selection its own ` +
-        `URL. To stop backing them up, name them in --exclude-topics, or ${override}`,
-    );
+  const hasSameId = source.clusterId === parent.clusterId;
+  if (hasSameId && (known.length === 0 || known.some((id) => present.has(id)))) return;
+  const sign = hasSameId ? "has none of its topics" : `has the id ${source.clusterId}`;
+  throw new Error(
+    `${checkpointText(parent.id)} in ${url} is of cluster ${parent.clusterId}, and this cluster ${sign}. ` +
+      "If it has lost its data, restore it first. Then, as for any other cluster, use a new URL, or add " +
+      `--after ${numberOf(parent.id)}; the old checkpoints then expire as usual`,
+  );
 }
 
 /** A topic whose settings cannot be read keeps those of the previous checkpoint. */
@@ -123,8 +99,8 @@ export async function assemble(
   parent: Checkpoint | null,
   { id, cut, logs, ...found }: Found,
 ): Promise<Checkpoint> {
-  const denied = await deniedTopics(calls, cut, parent, selection);
-  const topics = [...found.topics, ...denied].map((topic) => ({
+  const { held, problems: ofHeld } = await heldTopics(calls, cut, parent, selection);
+  const topics = [...found.topics, ...held].map((topic) => ({
     ...topic,
     partitions: Array.from({ length: topic.partitions }, (_, partition) => ({
       ...(logs.get(logFolder(topic, partition)) ?? newLog(0, 0, cut.takenMs)),
@@ -134,20 +110,15 @@ export async function assemble(
   const byName = new Map(topics.map((topic) => [topic.name, topic]));
   const endOf = ({ topic, partition }: TopicPartition): number | undefined =>
     byName.get(topic)?.partitions[partition]?.end;
-  const groups = fittedGroups([...cut.groups, ...unreadGroups(cut, parent, selection, denied)], endOf);
+  const groups = fittedGroups([...cut.groups, ...unreadGroups(cut, parent, selection, held)], endOf);
   const acls = selection.acls ? await aclsOf(calls) : "disabled";
-  const problems = [...found.problems, ...cut.problems];
-  if (denied.length > 0)
-    problems.push(
-      `it lacks newer records of ${someOf(denied.map(({ name }) => name))}, which this login may no longer ` +
-        "see. Allow it to read them, or add them to --exclude-topics",
-    );
+  const problems = [...found.problems, ...ofHeld, ...cut.problems];
   if (acls === "denied")
     problems.push("it has no ACLs. Allow this login to describe the cluster, or add --no-acls");
   const hidden = selection.groups.length === 0 ? await rightToListGroups(calls) : null;
   if (hidden !== null)
     problems.push(`it may lack groups. Allow this login to ${hidden.join(" ")}, or name them in --groups`);
-  const isEmpty = topics.every(({ name }) => name === schemasTopic && !selection.topics.includes(name));
+  const isEmpty = cut.topics.every(({ name }) => name === schemasTopic && !selection.topics.includes(name));
   if (isEmpty && (selection.topics.length > 0 || acls === "denied"))
     problems.push("it has no topics. Check --topics, and which topics this login may see");
   return {
@@ -167,23 +138,38 @@ export async function assemble(
   };
 }
 
-/** The previous checkpoint's topics that are hidden now. As deleted topics, they would expire. */
-async function deniedTopics(
+/**
+ * A topic leaves the backup only when it is deleted or excluded. One that is hidden, or merely not selected,
+ * stays as it was: otherwise it would expire.
+ */
+async function heldTopics(
   calls: AdminCalls,
   cut: Cut,
   parent: Checkpoint | null,
   selection: Selection,
-): Promise<CutTopic[]> {
-  const listed = new Set(cut.source.topics.map(({ name }) => name));
-  const isSelected = topicFilter(selection);
-  const missing = parent?.topics.filter(({ name }) => isSelected(name) && !listed.has(name)) ?? [];
+): Promise<{ held: CutTopic[]; problems: string[] }> {
+  const copied = new Set(cut.topics.map(({ name }) => name));
+  const isExcluded = matcher(selection.excludeTopics);
+  const missing = parent?.topics.filter(({ name }) => !copied.has(name) && !isExcluded(name)) ?? [];
+  const listed = new Set(cut.source.topics.map(identityOf));
+  const unselected = missing.filter((one) => listed.has(identityOf(one)));
+  const unlisted = missing.filter((one) => !listed.has(identityOf(one)));
   const denied = await deniedNames(
     calls,
-    missing.map(({ name }) => name),
+    unlisted.map(({ name }) => name),
   );
-  return missing
-    .filter(({ name }) => denied.has(name))
-    .map((one) => ({ ...one, partitions: one.partitions.length }));
+  const hidden = unlisted.filter(({ name }) => denied.has(name));
+  const problemOf = (topics: readonly StoredTopic[], text: string): string[] =>
+    topics.length === 0
+      ? []
+      : [`it lacks newer records of ${someOf(topics.map(({ name }) => name))}, ${text}`];
+  return {
+    held: [...unselected, ...hidden].map((one) => ({ ...one, partitions: one.partitions.length })),
+    problems: [
+      ...problemOf(unselected, "which this run does not select. Add them to --topics or --exclude-topics"),
+      ...problemOf(hidden, "which this login may no longer see. Allow that, or add them to --exclude-topics"),
+    ],
+  };
 }
 
 /** The offsets that could not be read, as the previous checkpoint has them. */
@@ -191,19 +177,19 @@ function unreadGroups(
   cut: Cut,
   parent: Checkpoint | null,
   selection: Selection,
-  denied: readonly CutTopic[],
+  held: readonly CutTopic[],
 ): StoredGroup[] {
   if (parent === null) return [];
   const read = new Set(cut.groups.map(({ id }) => id));
   const present = new Set(cut.topics.map(identityOf));
   const same = new Set(parent.topics.filter((one) => present.has(identityOf(one))).map(({ name }) => name));
   const isSelected = groupFilter(selection);
-  const hidden = new Set(denied.map(({ name }) => name));
+  const unread = new Set(held.map(({ name }) => name));
   return parent.groups
     .filter(({ id }) => isSelected(id))
     .flatMap((group) => {
       const isUnread = !read.has(group.id) && (cut.errors.has(group.id) || !cut.listsAllGroups);
-      const offsets = group.offsets.filter(({ topic }) => hidden.has(topic) || (isUnread && same.has(topic)));
+      const offsets = group.offsets.filter(({ topic }) => unread.has(topic) || (isUnread && same.has(topic)));
       return isUnread || offsets.length > 0 ? [{ ...group, offsets }] : [];
     });
 }

@@ -174,11 +174,13 @@ function takenText(
   const isRecreated =
     name === stored.name && present!.topicId !== stored.topicId && present!.mirror === undefined;
   if (!isRecreated || selection.topics.length === 0) return `${start}. ${remedy}`;
+  // With the id, the file of a topic that was created yet again does not replace the first.
+  const file = `${name}.${present!.topicId}.jsonl`;
+  const save = `ottla consume ${name} --from-beginning --to-end --json --isolation-level read_committed`;
   return (
     `${start}. ${remedy}. If a client has created ${name} again by accident: stop its clients, save its ` +
-    `records with \`ottla consume ${name} --from-beginning --to-end --json --isolation-level ` +
-    `read_committed > ${name}.jsonl\`, delete it, and restore with --checkpoint ${numberOf(id)}. Then ` +
-    `append them with \`ottla produce ${name} --records < ${name}.jsonl\``
+    `records with \`${save} > ${file}\`, delete it, and restore with --checkpoint ${numberOf(id)}. Then ` +
+    `append them, with new timestamps: \`ottla produce ${name} --records < ${file}\``
   );
 }
 

@@ -32,7 +32,7 @@ import { Uploads } from "./uploads.ts";
 
 export interface BackupOptions {
   readonly selection: Selection;
-  /** The number of a checkpoint that may be of another cluster, or have topics that are not selected. */
+  /** The number of a checkpoint that may be of another cluster. */
   readonly after?: number | undefined;
   /** Topics to copy from scratch, once. */
   readonly recopies?: ((topic: string) => boolean) | undefined;
@@ -62,6 +62,8 @@ export class BackupWriter {
   readonly #options: BackupOptions;
   /** The newest checkpoint that this process has seen. */
   newest: Checkpoint | null = null;
+  /** True once the last round has found that the store's checkpoints are of this cluster. */
+  isOwnStore = false;
   /** The time of the checkpoint from which this process first continued. */
   #firstParentMs: number | undefined;
   /** True if no unfinished round can have left a draft. */
@@ -75,6 +77,7 @@ export class BackupWriter {
   /** Rejects if it could not write a checkpoint. Closing `source` ends it. */
   async round(source: AdminCalls): Promise<RoundResult> {
     const archive = this.#archive;
+    this.isOwnStore = false;
     const { parentId, parent } = await this.#findParent();
     const number = parentId === null ? 1 : numberOf(parentId) + 1;
     const logs = new Map<string, StoredLog>();
@@ -85,7 +88,7 @@ export class BackupWriter {
     const round = new Round(archive, source, this.#options, { number, parentId, parent, logs, recopyUpToMs });
     if (!this.#isSettled) await round.resumeDraft();
     this.#isSettled = false;
-    const checkpoint = await round.run();
+    const checkpoint = await round.run(() => (this.isOwnStore = true));
     // Two runs may still both pass this check. That costs only space: both checkpoints are whole.
     const isWritten = (await archive.ids(number)).length === 0;
     if (isWritten) {
@@ -102,6 +105,11 @@ export class BackupWriter {
     const recent = this.newest === null ? [] : await archive.ids(numberOf(this.newest.id));
     const ids = recent.length > 0 ? recent : await archive.ids();
     const parentId = ids.at(-1) ?? null;
+    if (parentId === null && this.newest !== null)
+      this.#options.onMessage(
+        "warning",
+        `all checkpoints have vanished from ${archive.store.url}, so it starts again`,
+      );
     for (const id of ids.reverse()) {
       const found = id === this.newest?.id ? this.newest : await archive.checkpoint(id);
       if (!(found instanceof Damage)) return { parentId, parent: (this.newest = found) };
@@ -152,17 +160,19 @@ class Round {
     const draft = id === undefined ? null : await this.#archive.getJson<Draft>(draftsPrefix + id);
     if (draft === null || draft instanceof Damage || draft.parentId !== parentId) return;
     for (const [folder, log] of Object.entries(draft.logs)) this.#logs.set(folder, log);
+    for (const topic of draft.truncated) this.#truncated.add(topic);
     this.#options.onMessage("info", `continuing the upload for checkpoint ${number}`);
   }
 
-  async run(): Promise<Checkpoint> {
+  async run(onAccepted: () => void): Promise<Checkpoint> {
     const archive = this.#archive;
     const { selection, after } = this.#options;
     const { number, parent } = this.#start;
     for (let pass = 1; ; pass++) {
       const cut = await takeCut(archive.env, this.#source, selection);
       if (parent !== null && numberOf(parent.id) !== after)
-        requireSameSource(archive.store.url, parent, cut, selection);
+        requireSameSource(archive.store.url, parent, cut.source);
+      onAccepted();
       const { topics, problems } = await describeTopics(archive.env, this.#source, cut, parent);
       const copied = await this.#copy(cut, topics, pass === 1 ? (parent?.topics ?? []) : []);
       if (copied.isDisturbed && pass < passesMax) continue;
@@ -223,13 +233,11 @@ class Round {
       },
     });
     await this.#uploads.done();
-    for (const [folder, copy] of copies) {
-      const stored = this.#start.logs.get(folder);
-      // A new copy that has failed must not replace a longer one.
-      const isWorse = errors.has(copy) && stored !== undefined && stored.end > copy.log.end;
-      this.#logs.set(folder, isWorse ? stored : copy.log);
-      if (copy.events.has("truncated") && stored !== undefined) this.#truncated.add(copy.topic);
-    }
+    this.#adopt(copies);
+    // A new copy that could not be finished must not replace a longer one.
+    for (const [folder, stored] of this.#start.logs)
+      if (!copies.get(folder)?.isDone && stored.end > this.#logs.get(folder)!.end)
+        this.#logs.set(folder, stored);
     const all = [...copies.values()];
     // Streams deletes the records of its repartition topics as soon as it has processed them.
     const missed = topicsOf(
@@ -241,6 +249,13 @@ class Round {
       isDisturbed: all.some((one) => one.isOvertaken) || (errors.size > 0 && (await this.#hasMoved(cut))),
       problems: problemsOf(all, errors, offline),
     };
+  }
+
+  #adopt(copies: ReadonlyMap<string, LogCopy>): void {
+    for (const [folder, { log, events, topic }] of copies) {
+      this.#logs.set(folder, log);
+      if (events.has("truncated") && this.#start.logs.has(folder)) this.#truncated.add(topic);
+    }
   }
 
   /** True if a partition has another leader than at the cut, or is gone. */
@@ -281,10 +296,8 @@ class Round {
     if (clock.monotonicMs() - this.#draftMs < this.#sizes.draftMs) return;
     this.#draftMs = clock.monotonicMs();
     const { number, parentId } = this.#start;
-    const draft: Draft = {
-      parentId,
-      logs: Object.fromEntries(copies.entries().map(([at, { log }]) => [at, log])),
-    };
+    this.#adopt(copies);
+    const draft: Draft = { parentId, logs: Object.fromEntries(this.#logs), truncated: [...this.#truncated] };
     await this.#uploads.done();
     await archive.putJson(
       draftsPrefix + timedIdOf(number, clock.wallMs(), archive.randomText()),
