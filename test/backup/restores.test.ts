@@ -81,7 +81,9 @@ it("does not guess between a deleted topic and the one that a producer has creat
   );
   await write(source, ["stray"]);
   const flags = { into: source, topics: ["t"], number: 1 };
-  await expect(site.restore(flags)).rejects.toThrow("delete it, and restore with --checkpoint 1.");
+  await expect(site.restore(flags)).rejects.toThrow("restore with --checkpoint 1. Then append them");
+  await commit(source, 1);
+  await expect(site.restore(flags)).rejects.toThrow(/do not append the saved records, .* twice: g$/);
   await remove(source);
   await site.restore(flags);
   expect(await read(source)).toEqual(abc);
@@ -175,7 +177,10 @@ it("does not let an abandoned restore choose the checkpoint for other topics", a
 it("keeps a topic that is being restored out of its cluster's own backup", async () => {
   const { site, source, target } = await withUnfinishedRestore();
   const ofTarget = new BackedUp({ source: target, target: source });
-  expect((await ofTarget.backUp()).topics).toEqual([]);
+  expect(await ofTarget.backUp()).toMatchObject({
+    topics: [],
+    notes: [expect.stringContaining("finished: t")],
+  });
   await site.restore();
   expect((await ofTarget.backUp()).topics).toMatchObject([{ name: "t", partitions: [{ end: 203 }] }]);
 });

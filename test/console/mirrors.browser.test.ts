@@ -1,10 +1,13 @@
-// test: a standby cluster in the console, while its mirror runs and after it has stopped.
+// test: a standby cluster in the console, while its mirror runs and after it has stopped, and a restore.
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { expect, it } from "vitest";
 import { Cluster } from "../../testing/index.ts";
 import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
-import { runCommand } from "../process/command.ts";
+import { ottla, runCommand } from "../process/command.ts";
 import { ageMirrors } from "../support/age-mirrors.ts";
+import { temporaryFolder } from "../support/folders.ts";
 import { testConsole, testToken } from "./api-client.ts";
 import { missingChromium, openConsole } from "./browser.ts";
 
@@ -39,4 +42,25 @@ it("shows a mirror, and says when it has stopped", {
   await tab.go("topic?name=orders");
   await page.getByText("Read-only mirror.").waitFor();
   await tab.check("mirror-topic");
+});
+
+it("shows an unfinished restore", { ...skipWhen(missingChromium), timeout: 280_000 }, async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  const { bootstrap } = cluster;
+  const folder = temporaryFolder();
+  await cluster.createTopic("orders", { partitions: 1 });
+  await cluster.producer().send({ topic: "orders", value: "a" });
+  await ottla(["backup", "run", folder, "--bootstrap", bootstrap]);
+  rmSync(join(folder, "topics"), { recursive: true });
+  await ottla(["backup", "restore", folder, "orders", "--as", "old", "--execute", "--bootstrap", bootstrap]);
+  expect((await ottla(["cluster", "status", "--bootstrap", bootstrap])).out).toContain(
+    "unfinished restore: 1 topic",
+  );
+  await using shown = await testConsole({ connection: { bootstrap }, pages: await builtPages() });
+  await using tab = await openConsole(`${shown.url}/#token=${testToken}`);
+  await tab.page.getByText("1 topic cannot be written to").waitFor();
+  await tab.check("restore-overview");
+  await tab.go("topic?name=old");
+  await tab.page.getByText("This topic is read-only until").waitFor();
+  await tab.check("restore-topic");
 });

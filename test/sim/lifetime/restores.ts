@@ -23,7 +23,7 @@ const attemptsMax = 12;
 const choices = [
   /the last one without problems is checkpoint (\d+)/,
   /.*--checkpoint (\d+): \S+ up to/s,
-  /To finish that restore, add --checkpoint (\d+)/,
+  /(?:To finish that restore, add|finish it with) --checkpoint (\d+)/,
 ];
 
 /** `ottla backup restore --execute`, until it succeeds. */

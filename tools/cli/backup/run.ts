@@ -218,7 +218,10 @@ class BackupJob {
     this.#notes = notes;
     const gone = deletedTopics(checkpoint, parentId === null ? [] : [parentId]).map(({ name }) => name);
     if (gone.length > 0) say("warning", `checkpoint ${number - 1} is the last that has ${someOf(gone, 20)}`);
-    return problems.length === 0;
+    const unused =
+      flags.recopy?.filter((pattern) => !topics.some(({ name }) => matcher([pattern])(name))) ?? [];
+    if (unused.length > 0) say("warning", `--recopy ${unused.join()} matches no topic`);
+    return problems.length + unused.length === 0;
   }
 
   /** Returns false if damage has held it back. */

@@ -227,6 +227,9 @@ function notesOn({ source, topics }: Cut, selection: Selection): string[] {
     (name) => isWanted(name) && !isExcluded(name) && !selected.has(name) && !name.startsWith("__"),
   );
   return [
+    ...(source.restoring.length > 0
+      ? [`left out until their restore has finished: ${someOf(source.restoring)}`]
+      : []),
     ...unnamed.map(
       (name) => `${name} is backed up only if \`run --topics\` names it: ${whyOnlyByName(name)}`,
     ),

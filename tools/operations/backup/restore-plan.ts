@@ -9,6 +9,7 @@ import { aclsOf } from "../mirror/acl-facts.ts";
 import { partOf } from "../mirror/acl-patterns.ts";
 import { coversTopic } from "../mirror/acl-sync.ts";
 import { clusterTopics, offsetSums, someOf } from "../mirror/ends.ts";
+import { groupsOfTopics } from "../mirror/group-sync.ts";
 import { schemasAt, schemasIn } from "../mirror/live-registry.ts";
 import { describeMirrors } from "../mirror/mirror-calls.ts";
 import { groupFilter, matcher, type Selection, schemasTopic } from "../mirror/selection.ts";
@@ -115,7 +116,7 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
     topics.push({ name, action, stored, present: present.get(name), ...layout });
   }
   const taken = topics.filter(({ action }) => action === "conflict");
-  if (taken.length > 0) conflicts.push(takenText(taken, checkpoint, ids, selection));
+  if (taken.length > 0) conflicts.push(await takenText(target, taken, { id: checkpoint.id, ids }, selection));
   const pending = topics.filter(({ action }) => action !== "done" && action !== "conflict");
   const groups = groupsOf(checkpoint, pending, selection);
   conflicts.push(...(await readersOf(target, groups)));
@@ -146,41 +147,44 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
   };
 }
 
-function takenText(
+async function takenText(
+  target: AdminCalls,
   taken: readonly PlannedTopic[],
-  { id }: Checkpoint,
-  ids: readonly string[],
-  selection: Selection,
-): string {
+  { id, ids }: { readonly id: string; readonly ids: readonly string[] },
+  { topics: patterns }: Selection,
+): Promise<string> {
   const { name, stored, present } = taken[0]!;
-  const start = `this cluster has other topics named ${someOf(
+  const remedy =
+    patterns.length === 1 && taken.length === 1
+      ? "Restore beside it with --as"
+      : "Add them to --exclude-topics, or restore each under another name with --as";
+  const text = `this cluster has other topics named ${someOf(
     taken.map((one) => one.name),
     10,
-  )}`;
-  const beside = "restore each under another name with --as";
-  const remedy =
-    selection.topics.length === 1 && taken.length === 1
-      ? "Restore beside it with --as"
-      : `Add them to --exclude-topics, or ${beside}`;
+  )}. ${remedy}`;
   // A restore that was killed in its last steps has made its topics writable, and the backup has moved on.
   const earlier = ids.find((one) =>
     taken.every((topic) => topic.present!.mirror?.sourceClusterId === restorePrefix + one),
   );
   if (earlier !== undefined)
     return (
-      `${start}. ${remedy}. They come from ${checkpointText(earlier)}. ` +
-      `To finish that restore, add --checkpoint ${numberOf(earlier)}`
+      `${text}. They were restored from ${checkpointText(earlier)}. If that was interrupted, finish it ` +
+      `with --checkpoint ${numberOf(earlier)}`
     );
-  const isRecreated =
-    name === stored.name && present!.topicId !== stored.topicId && present!.mirror === undefined;
-  if (!isRecreated || selection.topics.length === 0) return `${start}. ${remedy}`;
+  const isRecreated = name === stored.name && present!.topicId !== stored.topicId && !present!.mirror;
+  if (!isRecreated || patterns.length === 0) return text;
   // With the id, the file of a topic that was created yet again does not replace the first.
   const file = `${name}.${present!.topicId}.jsonl`;
   const save = `ottla consume ${name} --from-beginning --to-end --json --isolation-level read_committed`;
+  const { all: readers } = await groupsOfTopics(target, new Set([name]), () => true);
+  const afterwards =
+    readers.length === 0
+      ? `Then append them, with new timestamps: \`ottla produce ${name} --records < ${file}\``
+      : "Let these groups catch up before you stop them, and do not append the saved records, or they " +
+        `process them twice: ${someOf(readers, 10)}`;
   return (
-    `${start}. ${remedy}. If a client has created ${name} again by accident: stop its clients, save its ` +
-    `records with \`${save} > ${file}\`, delete it, and restore with --checkpoint ${numberOf(id)}. Then ` +
-    `append them, with new timestamps: \`ottla produce ${name} --records < ${file}\``
+    `${text}. If a client has created ${name} again by accident: stop its clients, save its records with ` +
+    `\`${save} > ${file}\`, delete it, and restore with --checkpoint ${numberOf(id)}. ${afterwards}`
   );
 }
 

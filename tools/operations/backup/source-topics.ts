@@ -20,6 +20,7 @@ export interface SourceTopics {
   readonly clusterId: string;
   /** All that the user may see, sorted by name. A topic that is being restored does not count yet. */
   readonly topics: readonly SourceTopic[];
+  readonly restoring: readonly string[];
 }
 
 export async function sourceTopics(calls: AdminCalls): Promise<SourceTopics> {
@@ -36,7 +37,7 @@ export async function sourceTopics(calls: AdminCalls): Promise<SourceTopics> {
     return [{ name, topicId, isInternal, replicationFactor, epochs }];
   });
   topics.sort((one, other) => compareText(one.name, other.name));
-  return { clusterId: response.clusterId ?? "", topics };
+  return { clusterId: response.clusterId ?? "", topics, restoring: [...unfinished] };
 }
 
 async function unfinishedRestores(calls: AdminCalls): Promise<Set<string>> {

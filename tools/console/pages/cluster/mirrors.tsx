@@ -8,27 +8,43 @@ import { Text } from "../ui/text.tsx";
 
 const ago = (ms: number): string => `${duration(Math.max(1, Math.round(ms / 1_000)) * 1_000)} ago`;
 
+const restoreText = (effect: string, reportedAgoMs: number): string =>
+  `${effect} until it is done. Its last report was ${ago(reportedAgoMs)}. ` +
+  "If the restore command has stopped, run it again.";
+
 export function MirrorCards(): ReactNode {
   const { data: reading, isError } = usePolled(["mirrors"], () => api.cluster.mirrors.$get());
   if (isError || !reading?.data.sources.length) return null;
   const { data, ageMs } = reading;
   return (
     <>
-      {data.sources.map(({ clusterId, topics, failing, lag, caughtUpAgoMs, reportedAgoMs }) => (
-        <Card key={clusterId} title="Mirror" note={<Text>{`of cluster ${clusterId}`}</Text>}>
-          <Figures>
-            <Figure label="Mirrored topics">{count(topics)}</Figure>
-            <Figure label="Failing" tone={failing > 0 ? "bad" : undefined}>
-              {count(failing)}
-            </Figure>
-            <Figure label="Reported lag">{count(lag)}</Figure>
-            <Figure label="Caught up">
-              {caughtUpAgoMs === null ? "Not yet" : ago(caughtUpAgoMs + ageMs)}
-            </Figure>
-            <Figure label="Last report">{ago(reportedAgoMs + ageMs)}</Figure>
-          </Figures>
-        </Card>
-      ))}
+      {data.sources
+        .filter(({ isRestore }) => isRestore)
+        .map(({ clusterId, topics, reportedAgoMs }) => (
+          <Notice
+            key={clusterId}
+            tone="warning"
+            title="Unfinished restore."
+            text={restoreText(`${counted(topics, "topic")} cannot be written to`, reportedAgoMs + ageMs)}
+          />
+        ))}
+      {data.sources
+        .filter(({ isRestore }) => !isRestore)
+        .map(({ clusterId, topics, failing, lag, caughtUpAgoMs, reportedAgoMs }) => (
+          <Card key={clusterId} title="Mirror" note={<Text>{`of cluster ${clusterId}`}</Text>}>
+            <Figures>
+              <Figure label="Mirrored topics">{count(topics)}</Figure>
+              <Figure label="Failing" tone={failing > 0 ? "bad" : undefined}>
+                {count(failing)}
+              </Figure>
+              <Figure label="Reported lag">{count(lag)}</Figure>
+              <Figure label="Caught up">
+                {caughtUpAgoMs === null ? "Not yet" : ago(caughtUpAgoMs + ageMs)}
+              </Figure>
+              <Figure label="Last report">{ago(reportedAgoMs + ageMs)}</Figure>
+            </Figures>
+          </Card>
+        ))}
       {data.notes.map((text) => (
         <Notice key={text} tone="info" title="Mirror note:" text={text} />
       ))}
@@ -39,7 +55,15 @@ export function MirrorCards(): ReactNode {
 export function MirrorNotice({ name }: { name: string }): ReactNode {
   const { data, isError } = usePolled(["mirror", name], () => api.cluster.mirror.$get({ query: { name } }));
   if (isError || !data?.mirror) return null;
-  const { clusterId, progress, trouble } = data.mirror;
+  const { clusterId, isRestore, progress, trouble } = data.mirror;
+  if (isRestore)
+    return (
+      <Notice
+        tone="warning"
+        title="Unfinished restore."
+        text={restoreText("This topic is read-only", progress?.reportedAgoMs ?? 0)}
+      />
+    );
   if (progress === null)
     return <Notice tone="info" title="Read-only." text={`This topic has moved to cluster ${clusterId}.`} />;
   const { lag, caughtUpAgoMs, reportedAgoMs } = progress;

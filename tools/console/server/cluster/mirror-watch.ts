@@ -1,6 +1,6 @@
 // The cluster's mirrors, for the overview and the topics' pages.
 
-import { isCopy, isReadOnly, mirrorProblem } from "../../../../proto/mirror.ts";
+import { isCopy, isReadOnly, isRestore, mirrorProblem } from "../../../../proto/mirror.ts";
 import type { Mirrors } from "../../../operations/mirror/mirror-calls.ts";
 import { firstTexts, progressOf, summaryOf } from "../../../operations/mirror/summary.ts";
 import { mirrorsAt } from "../../../operations/status/broker-requests.ts";
@@ -22,7 +22,11 @@ export class MirrorWatch {
   async overview() {
     const { data, ...reading } = await this.#source.read();
     const { sources = [], notes = [] } = data === null ? {} : summaryOf(data);
-    return { ...reading, data: { sources, notes: firstTexts(notes) } };
+    const marked = sources.map((one) => ({
+      ...one,
+      isRestore: isRestore({ sourceClusterId: one.clusterId }),
+    }));
+    return { ...reading, data: { sources: marked, notes: firstTexts(notes) } };
   }
 
   /** Null if the topic is writable. `progress` is null if it has moved to the other cluster. */
@@ -32,6 +36,7 @@ export class MirrorWatch {
     if (!data || !mirror || !isReadOnly(mirror)) return null;
     return {
       clusterId: mirror.sourceClusterId,
+      isRestore: isRestore(mirror),
       progress: isCopy(mirror) ? progressOf([mirror], data.nowMs + ageMs) : null,
       trouble: mirrorProblem(mirror, data.nowMs),
     };
