@@ -91,6 +91,25 @@ it("does not guess between a deleted topic and the one that a producer has creat
   expect((await site.plan({ topics: ["t"] })).checkpoint.id, "the choice is made").toMatch(/^0+3-/);
 });
 
+it("takes, of two checkpoints with one number, the one from which the backup has continued", async () => {
+  const { site, source, target } = await withBackup();
+  const { objects } = site.bucket;
+  await site.backUp();
+  const first = [...objects].find(([key]) => key === site.keys("checkpoints/")[1])!;
+  objects.delete(first[0]);
+  await remove(source);
+  await source.world.runFor(2_000);
+  await site.backUp();
+  const late = [...objects].find(([key]) => key === site.keys("checkpoints/")[1])!;
+  objects.delete(late[0]);
+  objects.set(...first);
+  await site.backUp();
+  objects.set(...late);
+  expect(site.numbers()).toEqual([1, 2, 2, 3]);
+  await site.restore({ topics: ["t"] });
+  expect(await read(target)).toEqual(abc);
+});
+
 it("overwrites no topic, but restores beside it", async () => {
   const { site, source } = await withBackup();
   await write(source, ["d"]);

@@ -80,6 +80,8 @@ const bugs: Readonly<Record<string, string>> = {
   "lifetime-a-38": "Streams counted records twice after its input was restored",
   "lifetime-d-32": "a consumer that followed a failover and the way back dropped all its commits",
   "lifetime-e-31": "recover took the markers of expiring transactions for producers",
+  "lifetime-backup-final736-18": "a restore took the wrong one of two checkpoints with the same number",
+  "lifetime-backup-final736-242": "a slow run's checkpoint was offered although its objects were pruned",
   "lifetime-s1-36": "a standby ignored a topic that had once moved to it, and that the source had recreated",
   "slow-a27225-27": "a broker that was short of CPU did not come back when another one was isolated",
   "slow-a27225-79": "a broker that stalled for almost a second at a time was not set aside within 15 s",

@@ -36,6 +36,8 @@ export class BucketAudit {
   readonly #keepMs: number;
   /** By id, including those that were pruned. */
   readonly #seen = new Map<string, Checkpoint>();
+  /** Those of slow runs that arrived after another run's checkpoint with a higher number. */
+  readonly #late = new Set<string>();
   #keys: ReadonlySet<string> = new Set();
 
   constructor(stage: Stage, ledger: Ledger, bucket: VirtualBucket, keepMs: number) {
@@ -57,7 +59,15 @@ export class BucketAudit {
   /** Reads a snapshot of the bucket, without faults or delays. */
   async check(): Promise<void> {
     const objects = new Map(this.#bucket.objects);
-    const store = { url: this.#bucket.url, get: async (key: string) => objects.get(key) ?? null };
+    const listed = (prefix: string) => [...objects.keys()].filter((key) => key.startsWith(prefix)).sort();
+    const store: Partial<ObjectStore> = {
+      url: this.#bucket.url,
+      get: async (key) => objects.get(key) ?? null,
+      list: async ({ prefix }) => ({
+        objects: listed(prefix).map((key) => ({ key, bytes: 0 })),
+        cursor: null,
+      }),
+    };
     const archive = new Archive(this.#stage.env, store as ObjectStore);
     const isPruned = this.#keys.values().some((key) => !objects.has(key));
     this.#keys = new Set(objects.keys());
@@ -67,6 +77,7 @@ export class BucketAudit {
       if (this.#seen.has(id)) continue;
       const checkpoint = await archive.checkpoint(id);
       if (checkpoint instanceof Damage) throw checkpoint;
+      if (this.#seen.keys().some((other) => numberOf(other) > numberOf(id))) this.#late.add(id);
       this.#count(checkpoint);
       this.#seen.set(id, checkpoint);
       added.add(checkpoint);
@@ -75,7 +86,9 @@ export class BucketAudit {
     const newest = this.#seen.get([...this.#seen.keys()].sort().at(-1)!)!;
     this.cleanMs = newest.problems.length === 0 ? this.takenMs(newest) : Number.NEGATIVE_INFINITY;
     const verifier = new Verifier(archive);
+    const offered = new Set(this.#late.size > 0 ? await archive.lineage() : []);
     for (const [id, checkpoint] of this.#seen) {
+      if (this.#late.has(id) && !offered.has(id)) continue;
       const isKept = timeOf(id) > timeOf(newest.id) - this.#keepMs || numberOf(id) === numberOf(newest.id);
       if (!isKept || !(isPruned || added.has(checkpoint))) continue;
       const [damage] = await verifier.damageIn(checkpoint);

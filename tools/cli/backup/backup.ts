@@ -74,7 +74,7 @@ export function addBackupCommands(program: Command): void {
 
 async function list(url: string, flags: JsonFlag & { last: number }): Promise<void> {
   await withArchive(url, async (archive) => {
-    const ids = await archive.requireIds();
+    const ids = await archive.lineage();
     const shown = ids.slice(-flags.last);
     const rows: Listed[] = [];
     let deleted: DeletedTopic[] = [];
@@ -116,7 +116,7 @@ async function list(url: string, flags: JsonFlag & { last: number }): Promise<vo
 async function verify(url: string, flags: JsonFlag & ChoiceFlags): Promise<void> {
   const choice = choiceOf(flags);
   await withArchive(url, async (archive) => {
-    const ids = await archive.requireIds();
+    const ids = await archive.lineage();
     const checkpoint = await requireCheckpoint(archive, chosenId(ids, choice));
     const { id, topics } = checkpoint;
     const verifier = new Verifier(archive, verifyReporter());

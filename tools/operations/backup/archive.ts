@@ -8,6 +8,7 @@ import {
   checkpointsPrefix,
   isTimedId,
   logFolder,
+  numberOf,
   numberText,
   type StoredTopic,
 } from "./checkpoint.ts";
@@ -67,6 +68,20 @@ export class Archive {
     const ids = await this.ids();
     if (ids.length > 0) return ids;
     throw new Error(`${this.store.url} has no checkpoint. Check the URL, or start with \`ottla backup run\``);
+  }
+
+  /**
+   * As `requireIds`, with one for each number. Of those that concurrent runs have written, it is the one from
+   * which the next continues. The other may have come so late that its objects were pruned.
+   */
+  async lineage(): Promise<string[]> {
+    const line: string[] = [];
+    for (const same of [...Map.groupBy(await this.requireIds(), numberOf).values()].reverse()) {
+      const next = same.length > 1 && line.length > 0 ? await this.checkpoint(line.at(-1)!) : null;
+      const parentId = next instanceof Damage ? null : next?.parentId;
+      line.push(same.find((id) => id === parentId) ?? same.at(-1)!);
+    }
+    return line.reverse();
   }
 
   put(key: string, payload: Uint8Array, facts: object): Promise<void> {

@@ -53,6 +53,8 @@ export interface FormerTopic {
 
 export interface Checkpoint {
   readonly id: string;
+  /** The checkpoint from which it continues. */
+  readonly parentId: string | null;
   /** Unix time at which the cluster was in this state. */
   readonly takenMs: number;
   readonly clusterId: string;

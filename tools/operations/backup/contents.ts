@@ -85,6 +85,7 @@ export async function describeTopics(
 
 interface Found {
   readonly id: string;
+  readonly parentId: string | null;
   readonly cut: Cut;
   readonly topics: readonly CutTopic[];
   /** By `logFolder`. */
@@ -97,7 +98,7 @@ export async function assemble(
   calls: AdminCalls,
   selection: Selection,
   parent: Checkpoint | null,
-  { id, cut, logs, ...found }: Found,
+  { id, parentId, cut, logs, ...found }: Found,
 ): Promise<Checkpoint> {
   const { held, problems: ofHeld } = await heldTopics(calls, cut, parent, selection);
   const topics = [...found.topics, ...held].map((topic) => ({
@@ -123,6 +124,7 @@ export async function assemble(
     problems.push("it has no topics. Check --topics, and which topics this login may see");
   return {
     id,
+    parentId,
     takenMs: cut.takenMs,
     clusterId: cut.source.clusterId,
     internalIds: cut.source.topics.flatMap((one) =>

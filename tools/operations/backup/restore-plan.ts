@@ -84,13 +84,14 @@ const replicationSettings = ["min.insync.replicas", "unclean.leader.election.ena
 export async function planRestore(ends: RestoreEnds, request: RestoreRequest): Promise<RestorePlan> {
   const { archive, target } = ends;
   const { selection, newName } = request;
-  const ids = await archive.requireIds();
+  const line = await archive.lineage();
   const cluster = await clusterTopics(target);
   const mirrors = await describeMirrors(target);
   const present: Present = new Map([
     ...cluster.topics,
     ...mirrors.topics.map((one) => [one.name, one] as const),
   ]);
+  const ids = await withStarted(archive, line, present);
   const checkpoint = await findCheckpoint(archive, ids, request, present);
   const selected = selectedTopics(checkpoint, request);
   const nameOf = ({ name }: StoredTopic): string =>
@@ -145,6 +146,23 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
     notes: [...notes, ...ofAcls.notes],
     conflicts: [...conflicts, ...ofAcls.conflicts],
   };
+}
+
+/**
+ * A restore may have begun with a checkpoint that a concurrent run has superseded since. It keeps that one.
+ */
+async function withStarted(
+  archive: Archive,
+  line: readonly string[],
+  present: Present,
+): Promise<readonly string[]> {
+  const marks = [...present.values()].flatMap(({ mirror }) =>
+    isRestore(mirror) && isReadOnly(mirror) ? mirror!.sourceClusterId : [],
+  );
+  const others = new Set(marks.map((mark) => mark.slice(restorePrefix.length))).difference(new Set(line));
+  if (others.size === 0) return line;
+  const stored = (await archive.ids()).filter((id) => others.has(id));
+  return line.map((id) => stored.find((other) => numberOf(other) === numberOf(id)) ?? id);
 }
 
 async function takenText(

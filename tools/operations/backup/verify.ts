@@ -73,7 +73,7 @@ export class Verifier {
       numberOf(id),
     ];
     const broken = [rangeOf(seenIn, damage)];
-    for (const id of (await this.#archive.ids()).reverse()) {
+    for (const id of (await this.#archive.lineage()).reverse()) {
       if (broken.some(([first, last]) => first <= numberOf(id) && numberOf(id) <= last)) continue;
       const checkpoint = await this.#archive.checkpoint(id);
       if (checkpoint instanceof Damage) continue;

@@ -89,7 +89,7 @@ export class BackupWriter {
     if (!this.#isSettled) await round.resumeDraft();
     this.#isSettled = false;
     const checkpoint = await round.run(() => (this.isOwnStore = true));
-    // Two runs may still both pass this check. That costs only space: both checkpoints are whole.
+    // Two runs may still both pass this check. Only one of their checkpoints counts then (`Archive.lineage`).
     const isWritten = (await archive.ids(number)).length === 0;
     if (isWritten) {
       await archive.putJson(checkpointsPrefix + checkpoint.id, "checkpoint", checkpoint);
@@ -167,7 +167,7 @@ class Round {
   async run(onAccepted: () => void): Promise<Checkpoint> {
     const archive = this.#archive;
     const { selection, after } = this.#options;
-    const { number, parent } = this.#start;
+    const { number, parentId, parent } = this.#start;
     for (let pass = 1; ; pass++) {
       const cut = await takeCut(archive.env, this.#source, selection);
       if (parent !== null && numberOf(parent.id) !== after)
@@ -182,7 +182,14 @@ class Round {
             "has. To save them before it expires, restore the topic from there with --as",
         );
       const id = timedIdOf(number, cut.takenMs, archive.randomText());
-      const found = { id, cut, topics, logs: this.#logs, problems: [...problems, ...copied.problems] };
+      const found = {
+        id,
+        parentId,
+        cut,
+        topics,
+        logs: this.#logs,
+        problems: [...problems, ...copied.problems],
+      };
       return await assemble(archive, this.#source, selection, parent, found);
     }
   }
