@@ -350,15 +350,17 @@ describe("unchanged TOAST values", { ...skipWhen(missingPostgres), timeout: 120_
     },
   );
 
-  it("notice that a column has been replaced since they were last read", async () => {
+  it.each([false, true])("notice a replaced column (described again: %s)", async (isAgain) => {
     await using shop = await ChangeFixture.create(server, withSecret);
     await using reader = shop.start({ "column.exclude.list": "public.t.secret" });
     await reader.drain();
     await shop.db.sql(touch);
     expect(linesOf(await reader.take(1))).toEqual(["u 1 1 a"]);
+    if (isAgain) await shop.db.sql("ALTER TABLE t SET (fillfactor = 90)");
     await shop.db.sql(touch);
     await shop.db.sql("ALTER TABLE t DROP body; ALTER TABLE t RENAME secret TO body");
-    expect(linesOf(await reader.take(1))).toEqual(["u 1 2 ?"]);
+    // The server may describe a table again at any time. The name then counts as excluded, and is left out.
+    expect(isAgain ? ["u 1 2"] : ["u 1 2", "u 1 2 ?"]).toContain(linesOf(await reader.take(1)).join());
   });
 
   it("are read and yielded a few megabytes at a time, and resume inside a transaction", async () => {
