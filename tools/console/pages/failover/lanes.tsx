@@ -13,6 +13,7 @@ const laneHeight = 44;
 const waitsHeight = 86;
 /** About the width of a character of the labels. */
 const letter = 6.2;
+const boldLetter = 7.2;
 
 /** A span is labelled with a state, since an event would seem to happen where its label is. */
 const absences: Partial<Record<Incident["cause"], string>> = {
@@ -109,7 +110,7 @@ function PhaseBands({
     endMs += ms;
     const width = x(endMs) - from;
     if (!(width > 0)) return null;
-    const text = [`${title} ${duration(ms)}`, title].find((one) => one.length * letter < width);
+    const text = [`${title} ${duration(ms)}`, title].find((one) => one.length * boldLetter < width);
     return (
       <g key={name} className={`band phase-${name}`} transform={`translate(${from})`}>
         <title>{`${title} ${duration(ms)}`}</title>
