@@ -130,6 +130,26 @@ async function expectLogins(release: Release, userOf: (part: string) => string, 
   await expectSoon(() => askConsole(release, "connect/list"), "RUNNING");
 }
 
+/** Backs up to a volume, deletes a topic, and restores it as docs/operate/backup.md says. */
+async function expectWorkingBackup(release: Release): Promise<void> {
+  await release.ottla("topic create orders --wait 60");
+  await release.kubectl("exec -i events-ottla-1 -c ottla -- ottla produce orders", [], "tea\n");
+  const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+  const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: "backups" }, spec };
+  await release.kubectl("create -f -", [], JSON.stringify(claim));
+  const backup = { enabled: true, existingClaim: "backups" };
+  const inBackup = "exec deployment/events-ottla-backup -- ottla";
+  await release.apply({ backup });
+  await expectSoon(() => release.kubectl("logs deployment/events-ottla-backup"), "checkpoint 1");
+  expect(await release.kubectl(`${inBackup} whoami`)).toContain("User:events-ottla-backup");
+  await release.kubectl(`${inBackup} backup verify /backup`);
+  await release.ottla("topic delete orders");
+  await release.apply({ backup: { ...backup, restoring: true } });
+  await expectSoon(() => release.kubectl(`${inBackup} whoami`), "User:admin");
+  await release.kubectl(`${inBackup} backup restore /backup orders --execute`);
+  expect(await release.ottla("consume orders --from-beginning --max 1")).toContain("tea");
+}
+
 const ownUser = (part: string): string => `events-ottla-${part}`;
 
 describe("a new release", options, () => {
@@ -143,7 +163,7 @@ describe("a new release", options, () => {
     expect(await release.warnings()).toEqual([]);
   });
 
-  it("works with security, the schema registry, Connect, a mirror and a sidecar", async () => {
+  it("works with security, the schema registry, Connect, a mirror, a backup and a sidecar", async () => {
     await using release = await Release.create(kubernetes);
     const { namespace } = release;
     await createSecrets(release);
@@ -183,6 +203,7 @@ describe("a new release", options, () => {
     );
     const anonymous = "exec deployment/events-ottla-connect -- env OTTLA_HTTP_TOKEN= ottla connect status";
     await expect(release.kubectl(anonymous)).rejects.toThrow("log in");
+    await expectWorkingBackup(release);
     await expect(release.apply({ replicas: 3 })).rejects.toThrow("ottla broker drain 3");
 
     expect(await release.failover("--kill 3 --stop --rounds 1")).toMatchObject({ held: true });
