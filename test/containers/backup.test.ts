@@ -1,12 +1,11 @@
 // test: deploy/compose.backup.yaml backs up the three nodes, and restores them on new volumes.
 import { randomUUID } from "node:crypto";
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { freePort } from "../../base/real/free-ports.ts";
 import { skipWhen } from "../parts/missing.ts";
 import { temporaryFolder } from "../process/running-cluster.ts";
-import { findCompose, findDocker, run } from "./docker.ts";
+import { findCompose, findDocker, type Ran, run } from "./docker.ts";
 
 const found = await findDocker();
 const compose = findCompose();
@@ -18,22 +17,22 @@ describe("deploy/compose.backup.yaml", {
   it("brings back records and a group's position after `down -v`", async () => {
     using scratch = temporaryFolder("ottla-compose-backup-");
     const name = `ottla${randomUUID().slice(0, 8)}`;
+    // These replace what the shell has exported, which may name a real backup.
     const variables = [
       `OTTLA_IMAGE=${found.image}`,
       `OTTLA_NAME=${name}`,
       `OTTLA_BACKUP_FOLDER=${join(scratch.path, "backup")}`,
+      "OTTLA_BACKUP_URL=/backup",
+      "OTTLA_HOST=127.0.0.1",
     ];
     for (const port of ["PORT_1", "PORT_2", "PORT_3", "HTTP_1", "HTTP_2", "HTTP_3"])
       variables.push(`OTTLA_${port}=${await freePort("127.0.0.1")}`);
-    const envFile = join(scratch.path, "variables.env");
-    writeFileSync(envFile, variables.join("\n"));
-    const [command, ...first] = compose.command;
     const files = ["-f", "deploy/compose.yaml", "-f", "deploy/compose.backup.yaml"];
-    const project = [...first, "--env-file", envFile, "-p", name, ...files];
+    const project = [...variables, ...compose.command, "-p", name, ...files];
+    const attempt = (words: string, ...more: string[]): Ran =>
+      run("env", [...project, ...words.split(" "), ...more], { timeoutMs: 120_000 });
     const must = (words: string, ...more: string[]): string => {
-      const { status, output } = run(command!, [...project, ...words.split(" "), ...more], {
-        timeoutMs: 120_000,
-      });
+      const { status, output } = attempt(words, ...more);
       expect(status, `${words}: ${output}`).toBe(0);
       return output;
     };
@@ -44,17 +43,10 @@ describe("deploy/compose.backup.yaml", {
     };
     using cleanUp = new DisposableStack();
     cleanUp.defer(() => {
+      attempt("stop --timeout 0");
       // The files belong to the container's user, and this process may not be able to delete them.
-      run(command!, [...project, "stop", "--timeout", "0"]);
-      run(command!, [
-        ...project,
-        "run",
-        "--rm",
-        "--entrypoint",
-        "find /backup -mindepth 1 -delete",
-        "backup-folder",
-      ]);
-      run(command!, [...project, "down", "-v", "--timeout", "0"]);
+      attempt("run --rm --entrypoint", "find /backup -mindepth 1 -delete", "backup-folder");
+      attempt("down -v --timeout 0");
     });
 
     startNodes();
