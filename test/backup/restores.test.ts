@@ -136,6 +136,32 @@ it("waits for consumers that would not get their offsets", async () => {
   expect(await committed(target)).toBe(2);
 });
 
+it.each(["classic", "consumer"] as const)(
+  "waits for a %s group whose pattern will match the topic, unless the topic gets another name",
+  async (groupProtocol) => {
+    const { site, target } = await withBackup();
+    const options = { bootstrap: target.bootstrap, groupId: "g", groupProtocol };
+    const consumer = new ConsumerClient(target.env, options);
+    await site.run(target.admin.createTopics([{ name: "u" }]));
+    await site.run(consumer.subscribe(/^[tu]$/));
+    void consumer.run({ eachRecord: () => {} });
+    await target.world.runFor(10_000);
+    expect((await site.plan()).conflicts).toEqual([expect.stringContaining("cannot be restored: g.")]);
+    await site.restore({ topics: ["t"], newName: "old" });
+    expect(await read(target, "old")).toEqual(abc);
+    await site.run(consumer.close());
+  },
+);
+
+it("names the groups that the login may not restore, before it creates a topic", async () => {
+  const settings = { ...authorizer, "super.users": "User:root", "allow.everyone.if.no.acl.found": true };
+  const { site, target } = await withBackup({ settings });
+  await site.run(target.admin.createAcls([acl("bob", { resourceType: "GROUP", resourceName: "g" })]));
+  await expect(site.restore()).rejects.toThrow(/^nothing was restored: .* may not restore these groups: g\./);
+  await site.restore({ excludeGroups: ["g"] });
+  expect(await read(target)).toEqual(abc);
+});
+
 /** Kills a restore that has some of the records. */
 async function withUnfinishedRestore(flags: RestoreFlags = {}) {
   const { site, source, target } = await withBackup();

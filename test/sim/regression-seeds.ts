@@ -82,6 +82,7 @@ const bugs: Readonly<Record<string, string>> = {
   "lifetime-e-31": "recover took the markers of expiring transactions for producers",
   "lifetime-backup-final736-18": "a restore took the wrong one of two checkpoints with the same number",
   "lifetime-backup-final736-242": "a slow run's checkpoint was offered although its objects were pruned",
+  "lifetime-backup-jan5b-246": "a restore overlooked a running consumer whose group was rebalancing",
   "lifetime-s1-36": "a standby ignored a topic that had once moved to it, and that the source had recreated",
   "slow-a27225-27": "a broker that was short of CPU did not come back when another one was isolated",
   "slow-a27225-79": "a broker that stalled for almost a second at a time was not set aside within 15 s",

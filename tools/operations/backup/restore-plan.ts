@@ -1,7 +1,8 @@
 // shell: compares a checkpoint with a cluster, and decides what a restore would do. It changes nothing.
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
-import { tryDescribeGroups } from "../../../client/admin/group-calls.ts";
+import { type GroupMember, tryDescribeGroups } from "../../../client/admin/group-calls.ts";
 import { describeTopics } from "../../../client/admin/topic-calls.ts";
+import { hasBrokerCode } from "../../../client/errors.ts";
 import { walkBatches } from "../../../proto/batch/walk.ts";
 import { isCopy, isReadOnly, isRestore, restorePrefix } from "../../../proto/mirror.ts";
 import type { Acl } from "../../../proto/security/acl.ts";
@@ -120,7 +121,8 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
   if (taken.length > 0) conflicts.push(await takenText(target, taken, { id: checkpoint.id, ids }, selection));
   const pending = topics.filter(({ action }) => action !== "done" && action !== "conflict");
   const groups = groupsOf(checkpoint, pending, selection);
-  conflicts.push(...(await readersOf(target, groups)));
+  const renamed = pending.find(({ name, stored }) => name !== stored.name);
+  conflicts.push(...(await readersOf(target, groups, renamed?.name)));
   const { acls, ...ofAcls } = await planAcls(target, checkpoint, topics, request);
   notes.push(...(await queueNotes(target, groups)));
   notes.push(...(await keptLayouts(target, topics)));
@@ -378,19 +380,34 @@ function groupsOf(
   });
 }
 
-/** A consumer that keeps running would take its place in the topic before its offsets are back. */
-async function readersOf(target: AdminCalls, groups: readonly StoredGroup[]): Promise<string[]> {
-  const described = await tryDescribeGroups(
-    target,
-    groups.map(({ id }) => id),
-  );
-  const active = groups.filter(({ id, isShare, offsets }) => {
-    const group = described.get(id)!;
-    if (group instanceof Error || offsets.length === 0) return false;
-    const topics = new Set(offsets.map(({ topic }) => topic));
-    return group.members.some((one) => isShare || one.subscribedTopics.some((name) => topics.has(name)));
-  });
-  return active.length === 0 ? [] : [stopGroupsText(active.map(({ id }) => id))];
+/**
+ * A consumer that keeps running would read the topic from the beginning, before its offsets are back. Any
+ * member may be one: a pattern does not show in its subscription, and a classic group hides all of them
+ * during a rebalance. A topic with a new name concerns only the members that ask for that name.
+ */
+async function readersOf(
+  target: AdminCalls,
+  groups: readonly StoredGroup[],
+  newName: string | undefined,
+): Promise<string[]> {
+  const ids = groups.filter(({ offsets }) => offsets.length > 0).map(({ id }) => id);
+  const mayRead = ({ type, subscribedTopics }: GroupMember): boolean =>
+    newName === undefined || type === "share" || subscribedTopics.includes(newName);
+  const active: string[] = [];
+  const denied: string[] = [];
+  for (const [id, group] of await tryDescribeGroups(target, ids)) {
+    if (hasBrokerCode(group, "GROUP_ID_NOT_FOUND")) continue;
+    if (hasBrokerCode(group, "GROUP_AUTHORIZATION_FAILED")) denied.push(id);
+    else if (group instanceof Error) throw group;
+    else if (group.members.some(mayRead)) active.push(id);
+  }
+  const denial =
+    `this login may not restore these groups: ${someOf(denied.sort(), 10)}. Allow it to read them, or add ` +
+    "them to --exclude-groups";
+  return [
+    ...(active.length > 0 ? [stopGroupsText(active.sort())] : []),
+    ...(denied.length > 0 ? [denial] : []),
+  ];
 }
 
 async function queueNotes(target: AdminCalls, groups: readonly StoredGroup[]): Promise<string[]> {
