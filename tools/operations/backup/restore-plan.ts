@@ -402,8 +402,8 @@ async function readersOf(
     else if (group.members.some(mayRead)) active.push(id);
   }
   const denial =
-    `this login may not restore these groups: ${someOf(denied.sort(), 10)}. Allow it to read them, or add ` +
-    "them to --exclude-groups";
+    `this login may not restore these groups: ${someOf(denied.sort(), 10)}. Allow it to read them. Only ` +
+    "a group that will not read these topics belongs in --exclude-groups";
   return [
     ...(active.length > 0 ? [stopGroupsText(active.sort())] : []),
     ...(denied.length > 0 ? [denial] : []),
