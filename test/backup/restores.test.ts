@@ -153,6 +153,18 @@ it.each(["classic", "consumer"] as const)(
   },
 );
 
+it("waits for a member that subscribes to the topic's new name", async () => {
+  const { site, target } = await withBackup();
+  await site.run(target.admin.createTopics([{ name: "old" }]));
+  const consumer = new ConsumerClient(target.env, { bootstrap: target.bootstrap, groupId: "g" });
+  await site.run(consumer.subscribe(["old"]));
+  void consumer.run({ eachRecord: () => {} });
+  await target.world.runFor(10_000);
+  const { conflicts } = await site.plan({ topics: ["t"], newName: "old" });
+  expect(conflicts).toEqual([expect.stringContaining("cannot be restored: g.")]);
+  await site.run(consumer.close());
+});
+
 it("names the groups that the login may not restore, before it creates a topic", async () => {
   const settings = { ...authorizer, "super.users": "User:root", "allow.everyone.if.no.acl.found": true };
   const { site, target } = await withBackup({ settings });
