@@ -391,6 +391,14 @@ export const parts: readonly Part[] = [
     subject: /\bbackup\b|\b(object|folder|open|retrying|s3)-store\b/,
   },
   {
+    name: "tiered",
+    about: "tiered storage on S3: small brokers through kills, outages under Java and kcat, wrong keys",
+    files: ["test/tiered/real/*.test.ts"],
+    needs: ["kcat", "java", "servers"],
+    covers: ["base/real/s3-store.ts", "test/tiered/real/"],
+    subject: /\btier(s|ed|ing)?\b|remote-log/,
+  },
+  {
     name: "consensus",
     about: "a thousand simulated Raft groups",
     command: ["env", "RAFT_SEEDS=1000", ...runFiles, "test/scenarios/raft-random.test.ts"],

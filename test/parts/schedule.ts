@@ -82,7 +82,7 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "lifetime",
-    parts: ["lifetime", "backup"],
+    parts: ["lifetime", "backup", "tiered"],
   },
 ];
 
