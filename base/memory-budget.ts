@@ -33,6 +33,8 @@ const shares = {
   sessions: 2,
   /** Records that were read ahead, and buffers that await reuse. */
   caches: 0,
+  /** Uploads and downloads of tiered storage. It limits itself, and the caches make room for it. */
+  remote: 0,
 } as const;
 
 export type MemoryUse = keyof typeof shares;

@@ -53,7 +53,7 @@ export function retryingStore(store: ObjectStore, options: RetryOptions): Object
       } catch (error) {
         attempt.abort();
         if (signal.aborted) break;
-        if (!(error instanceof StoreError && error.isTransient)) throw error;
+        if (!(error instanceof StoreError && error.isTransient) || options.patienceMs === 0) throw error;
         const spentMs = clock.monotonicMs() - startMs;
         if (spentMs >= options.patienceMs) {
           const message = `${error.message} Gave up after ${seconds(spentMs)}.`;
@@ -76,6 +76,8 @@ export function retryingStore(store: ObjectStore, options: RetryOptions): Object
       return written.finally(() => (putBytes -= bytes));
     },
     get: (key, own) => call(`read ${url}${key}`, own, (signal) => store.get(key, signal)),
+    getRange: (key, range, own) =>
+      call(`read ${url}${key}`, own, (signal) => store.getRange(key, range, signal)),
     list: (query, own) => call(`list ${url}${query.prefix}`, own, (signal) => store.list(query, signal)),
     delete: (keys, own) => call(`delete from ${url}`, own, (signal) => store.delete(keys, signal)),
     close() {

@@ -12,6 +12,7 @@ import type { KeyValueStores } from "./kv.ts";
 import type { Log } from "./log.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Network } from "./network.ts";
+import type { ObjectStore } from "./object-store.ts";
 import type { Random } from "./random.ts";
 import type { Threads } from "./threads.ts";
 import type { Tracing } from "./tracing.ts";
@@ -49,6 +50,8 @@ export interface Env {
   readonly host: Host;
   /** Missing in the simulation and in test clusters, which do everything on one thread. */
   readonly threads?: Threads;
+  /** For tiered storage. It does not contact the store, and rejects if the URL is invalid. */
+  readonly openStore?: (url: string) => Promise<ObjectStore>;
 }
 
 /** What a client uses: no disk and no store. */

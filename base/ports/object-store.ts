@@ -27,6 +27,9 @@ export interface ListQuery {
   readonly cursor?: string | undefined;
 }
 
+/** At least one byte: from a position on, or at the end of the object. */
+export type ByteRange = { readonly position: number; readonly length: number } | { readonly last: number };
+
 export interface ObjectStore {
   /** Ends with "/", so that appending a key names an object in messages. It holds no secrets. */
   readonly url: string;
@@ -34,6 +37,8 @@ export interface ObjectStore {
   put(key: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void>;
   /** Null only if the store is reachable and has no such object. The bytes belong to the caller. */
   get(key: string, signal?: AbortSignal): Promise<Uint8Array | null>;
+  /** Like `get`. It returns fewer bytes if the object is too short. */
+  getRange(key: string, range: ByteRange, signal?: AbortSignal): Promise<Uint8Array | null>;
   /** Reflects every put and delete that has resolved. */
   list(query: ListQuery, signal?: AbortSignal): Promise<ObjectPage>;
   /** At most 1,000 keys, in any order. A missing object is no error. */

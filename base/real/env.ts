@@ -40,6 +40,7 @@ export function realEnv(options: RealEnvOptions = {}): Env {
     codecs: realCodecs,
     hashes: realHashes,
     threads: realThreads,
+    openStore: async (url) => (await import("./open-store.ts")).openStore(url),
     log,
     metrics: realMetrics({ withProcess: options.processMetrics ?? true }),
     host: realHost((reason) => log.error({ reason }, "stopping this process immediately")),

@@ -7,7 +7,7 @@ import { DiskError } from "../disk-error.ts";
 import { forEachAtOnce } from "../for-each-at-once.ts";
 import { messageOf } from "../message-of.ts";
 import { checkKey, checkPrefix, isObjectKey } from "../object-key.ts";
-import type { ListedObject, ListQuery, ObjectPage, ObjectStore } from "../ports/object-store.ts";
+import type { ByteRange, ListedObject, ListQuery, ObjectPage, ObjectStore } from "../ports/object-store.ts";
 import { StoreError } from "../store-error.ts";
 import { syncDirectory } from "./disk.ts";
 
@@ -51,6 +51,11 @@ export function folderStore(path: string): ObjectStore {
       described(`read ${url}${key}`, signal, () => {
         checkKey(key);
         return readFile(join(root, key), { signal }).catch(ignoring("ENOENT", "EISDIR"));
+      }),
+    getRange: (key, range, signal) =>
+      described(`read ${url}${key}`, signal, () => {
+        checkKey(key);
+        return readRange(join(root, key), range).catch(ignoring("ENOENT", "EISDIR"));
       }),
     list: (query, signal) => described(`list ${url}${query.prefix}`, signal, () => list(root, query)),
     delete: (keys, signal) => described(`delete from ${url}`, signal, () => remove(root, keys)),
@@ -98,6 +103,24 @@ async function put(root: string, key: string, parts: readonly Uint8Array[], sign
   }
   // All of them: another put may have created one and not synced it yet.
   await Promise.all([root, ...foldersOf(root, key)].map(syncIfPresent));
+}
+
+async function readRange(path: string, range: ByteRange): Promise<Uint8Array> {
+  const file = await open(path, "r");
+  try {
+    const { size } = await file.stat();
+    const from = "last" in range ? Math.max(0, size - range.last) : Math.min(size, range.position);
+    const bytes = Buffer.allocUnsafeSlow(Math.min(size - from, "last" in range ? range.last : range.length));
+    let length = 0;
+    while (length < bytes.length) {
+      const { bytesRead } = await file.read(bytes, length, bytes.length - length, from + length);
+      if (bytesRead === 0) break;
+      length += bytesRead;
+    }
+    return bytes.subarray(0, length);
+  } finally {
+    await file.close();
+  }
 }
 
 async function list(root: string, { prefix, after = "", cursor = after }: ListQuery): Promise<ObjectPage> {

@@ -2,11 +2,12 @@
 // SDK's default chain. It does not retry; base/retrying-store.ts does.
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { S3Client } from "@aws-sdk/client-s3";
 import { messageOf } from "../message-of.ts";
 import { networkFailureCodes } from "../network-failure.ts";
 import { checkKey, checkPrefix, isObjectKey } from "../object-key.ts";
-import type { ListQuery, ObjectPage, ObjectStore } from "../ports/object-store.ts";
+import type { ByteRange, ListQuery, ObjectPage, ObjectStore } from "../ports/object-store.ts";
 import { StoreError } from "../store-error.ts";
 import { isTransientS3Error, newS3Client, type S3Sdk, statusOf } from "./s3-sdk.ts";
 
@@ -81,22 +82,36 @@ class S3Store implements ObjectStore {
         // A stream saves a copy of the parts.
         Body: Readable.from(parts),
         ContentLength: parts.reduce((sum, part) => sum + part.length, 0),
-        ContentMD5: md5Of(parts),
+        ContentMD5: await md5Of(parts),
       });
       await client.send(command, options);
     });
   }
 
   get(key: string, signal?: AbortSignal): Promise<Uint8Array | null> {
+    return this.#get(key, null, signal);
+  }
+
+  getRange(key: string, range: ByteRange, signal?: AbortSignal): Promise<Uint8Array | null> {
+    return this.#get(key, range, signal);
+  }
+
+  #get(key: string, range: ByteRange | null, signal?: AbortSignal): Promise<Uint8Array | null> {
     // Without the right to list, S3 responds to a missing key with 403.
     const rights = "s3:GetObject and s3:ListBucket";
     return this.#call(`read ${this.url}${key}`, rights, signal, async (client, options) => {
       try {
-        const { Body } = await client.send(new this.#sdk.GetObjectCommand(this.#objectOf(key)), options);
+        const command = new this.#sdk.GetObjectCommand({ ...this.#objectOf(key), ...rangeHeader(range) });
+        const { Body, ContentRange } = await client.send(command, options);
         // Node fails the stream with ECONNRESET if the body ends early.
-        return Buffer.concat(await (Body as Readable).toArray());
+        const bytes = Buffer.concat(await (Body as Readable).toArray());
+        // HTTP allows a server to ignore the range.
+        if (range === null || ContentRange !== undefined) return bytes;
+        if ("last" in range) return bytes.subarray(-range.last);
+        return bytes.subarray(range.position, range.position + range.length);
       } catch (error) {
         if ((error as Error).name === "NoSuchKey") return null;
+        if (statusOf(error) === 416) return new Uint8Array(0);
         throw error;
       }
     });
@@ -131,7 +146,7 @@ class S3Store implements ObjectStore {
       command.middlewareStack.add(
         (next) => (args) => {
           const request = args.request as { headers: Record<string, string>; body: string };
-          request.headers["content-md5"] = md5Of([request.body]);
+          request.headers["content-md5"] = createHash("md5").update(request.body).digest("base64");
           return next(args);
         },
         { step: "build" },
@@ -194,6 +209,12 @@ class S3Store implements ObjectStore {
   }
 }
 
+function rangeHeader(range: ByteRange | null): { Range?: string } {
+  if (range === null) return {};
+  if ("last" in range) return { Range: `bytes=-${range.last}` };
+  return { Range: `bytes=${range.position}-${range.position + range.length - 1}` };
+}
+
 function describe(action: string, rights: string, error: S3Failure): string {
   const status = statusOf(error);
   const text = (messageOf(error).split("\n")[0] || error.code || error.name).replace(/\.$/, "");
@@ -210,6 +231,12 @@ function failure(name: string, message: string): Error {
   return Object.assign(new Error(message), { name });
 }
 
-function md5Of(parts: readonly (Uint8Array | string)[]): string {
-  return parts.reduce((hash, part) => hash.update(part), createHash("md5")).digest("base64");
+/** Hashes one part per turn, because a whole object would hold up a broker's other work. */
+async function md5Of(parts: readonly Uint8Array[]): Promise<string> {
+  const hash = createHash("md5");
+  for (const part of parts) {
+    hash.update(part);
+    await nextTurn();
+  }
+  return hash.digest("base64");
 }

@@ -71,6 +71,11 @@ export class VirtualBucket {
           return bytes === undefined ? null : new Uint8Array(bytes);
         });
       },
+      getRange: async (key, range, signal) => {
+        checkKey(key);
+        const [from, to] = "last" in range ? [-range.last] : [range.position, range.position + range.length];
+        return await call("get", key, signal, () => this.objects.get(key)?.slice(from, to) ?? null);
+      },
       list: async (query, signal) => {
         checkPrefix(query.prefix);
         return await call("list", query.prefix, signal, () => this.#page(query));

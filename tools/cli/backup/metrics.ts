@@ -64,6 +64,7 @@ export class BackupMetrics {
         this.#written.add(parts.reduce((sum, { length }) => sum + length, 0));
       },
       get: (key, signal) => counted(store.get(key, signal)),
+      getRange: (key, range, signal) => counted(store.getRange(key, range, signal)),
       list: (query, signal) => counted(store.list(query, signal)),
       delete: (keys, signal) => counted(store.delete(keys, signal)),
       close: () => store.close(),

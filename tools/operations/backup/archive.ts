@@ -3,6 +3,7 @@ import type { ClientEnv } from "../../../base/ports/env.ts";
 import type { ObjectStore } from "../../../base/ports/object-store.ts";
 import { listAll } from "../../../base/retrying-store.ts";
 import type { TopicPartition } from "../../../client/topic-partition.ts";
+import { openObject, packJson, sealObject, unpackJson } from "../../../proto/object-format.ts";
 import {
   type Checkpoint,
   checkpointsPrefix,
@@ -12,7 +13,6 @@ import {
   numberText,
   type StoredTopic,
 } from "./checkpoint.ts";
-import { openObject, packJson, sealObject, unpackJson } from "./object-format.ts";
 import type { Span, StoredLog } from "./stored-log.ts";
 
 /** A partition, and the prefix of its keys. */
