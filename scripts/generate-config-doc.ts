@@ -12,6 +12,7 @@ import { quotaSettings } from "../services/config/quota-settings.ts";
 import { schemaSettings } from "../services/config/schema-settings.ts";
 import type { ConfigDefinition } from "../services/config/setting-types.ts";
 import { groupDefinitions, shareNumberSettings, shareSettings } from "../services/config/share-settings.ts";
+import { tieringSettings } from "../services/config/tiering-settings.ts";
 import { tlsSettings } from "../services/config/tls-settings.ts";
 import { topicSettings, topicSynonyms } from "../services/config/topic-settings.ts";
 import { transactionSettings } from "../services/config/transaction-settings.ts";
@@ -159,6 +160,9 @@ export function configDoc(): string {
     `${settingsTable([...groupDefinitions(defaultShareBrokerSettings).values()])}\n`,
     "## Transactions\n",
     `${settingsTable(transactionSettings)}\n`,
+    "## Tiered storage\n",
+    "See [Tiered storage](../operate/tiered-storage.md).\n",
+    `${settingsTable(tieringSettings)}\n`,
     "## Logins\n",
     "See [Logins](../operate/security/logins.md), also for settings of one listener or mechanism.\n",
     `${settingsTable(loginSettings)}\n`,

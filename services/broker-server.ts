@@ -6,6 +6,7 @@
 
 import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Env } from "../base/ports/env.ts";
+import type { ObjectStore } from "../base/ports/object-store.ts";
 import type { Uuid } from "../base/uuid.ts";
 import type { GroupCoordinator } from "../cluster/coordinator/group-coordinator.ts";
 import type { TransactionCoordinator } from "../cluster/coordinator/transactions/coordinator.ts";
@@ -15,7 +16,9 @@ import { knownVersions, requiredVersion } from "../cluster/metadata/metadata-ver
 import type { RaftNode } from "../cluster/raft/driver/raft-node.ts";
 import type { Partition } from "../cluster/replication/partition.ts";
 import { ReplicaSet } from "../cluster/replication/replica-set.ts";
+import type { Tiering } from "../cluster/tiering/tiering.ts";
 import type { GatedBroker } from "../proto/broker-api.ts";
+import { isCopy } from "../proto/mirror.ts";
 import type { Peers, RegisteredListener } from "../proto/peer/peer-api.ts";
 import { createBroker } from "./broker/broker.ts";
 import { ProducerIds } from "./broker/producer-ids.ts";
@@ -50,6 +53,7 @@ import type { NodeTls } from "./security/node-tls.ts";
 import { brokerQuotas } from "./security/quotas/broker-quotas.ts";
 import { SlowVerdict } from "./speed/slow-verdict.ts";
 import { SpeedMeter } from "./speed/speed-meter.ts";
+import { createTiering } from "./storage/broker-tiering.ts";
 import { DirectoryAssignments } from "./storage/directory-assignments.ts";
 import { directoryUses, noteApplied, noteRegistration } from "./storage/directory-uses.ts";
 import { DiskTrouble } from "./storage/disk-trouble.ts";
@@ -72,6 +76,8 @@ interface BrokerServerOptions {
   readonly broker: BrokerIdentity;
   readonly directories: LogDirectories;
   readonly memory: MemoryBudget;
+  /** For tiered storage; null if ottla.remote.url is not set. */
+  readonly store: ObjectStore | null;
   readonly tls: NodeTls;
   readonly raft: RaftNode;
   readonly metadata: MetadataHolder;
@@ -91,6 +97,7 @@ interface BrokerServerOptions {
 }
 
 const probeTimeoutMsMin = 1_000;
+const noLimits = { retentionMs: -1, retentionBytes: -1 };
 
 const levelTooLow =
   `ottla.brokers.per.node needs metadata.version ${requiredVersion.extraBrokers}; once every node ` +
@@ -103,6 +110,7 @@ const outdatedDirectory =
 
 export class BrokerServer implements MetadataFollower {
   readonly logs: BrokerLogs;
+  readonly tiering: Tiering;
   readonly replicas: ReplicaSet;
   readonly groups: GroupCoordinator;
   readonly shares: BrokerShares;
@@ -146,6 +154,7 @@ export class BrokerServer implements MetadataFollower {
     });
     this.#diskTrouble = new DiskTrouble({ ...env, directories, graceMs: config.replicaLagTimeMaxMs });
     this.reachability = this.#createReachability();
+    this.tiering = this.#createTiering();
     this.replicas = this.#createReplicas();
     const { logs, replicas } = this;
     const settings = coordinatorSettingsOf(config);
@@ -163,6 +172,7 @@ export class BrokerServer implements MetadataFollower {
       replica: partition,
       partitionLags: (request) => this.monitoring.partitionLags(request),
       retention: (topicName) => topicConfigs.retention(topicName),
+      segmentsAround: ({ id }, offset) => this.tiering.remoteLogOf(id)?.segmentsAround(offset),
     });
     this.monitoring = new BrokerMonitoring({ ...parts, replicas }, this.shares);
     const producerIds = new ProducerIds(controller, directories.clusterId);
@@ -253,6 +263,9 @@ export class BrokerServer implements MetadataFollower {
         partition.abortCopiedTransactions();
         const { id, leaderRole } = partition;
         const { deletes, ...limits } = this.#topicConfigs.retention(id.topicName);
+        // The log start of a copy follows that of its source.
+        const ownLimits = deletes && !isCopy(partition.config.mirror) ? limits : noLimits;
+        if (this.tiering.enforceRetention(partition, ownLimits)) return;
         if (deletes && (limits.retentionMs >= 0 || limits.retentionBytes >= 0))
           leaderRole?.enforceRetention(limits);
       }),
@@ -292,6 +305,15 @@ export class BrokerServer implements MetadataFollower {
     });
   }
 
+  #createTiering(): Tiering {
+    return createTiering({
+      ...this.#options,
+      clusterId: this.#options.directories.clusterId,
+      topicConfigs: this.#topicConfigs,
+      replica: (topicId, partition) => this.replicas.partition(topicId, partition),
+    });
+  }
+
   #createReplicas(): ReplicaSet {
     const { config, env, broker, directories, connections, controller, timeline } = this.#options;
     return new ReplicaSet(env, {
@@ -305,6 +327,7 @@ export class BrokerServer implements MetadataFollower {
       catchUpBytesPerSecondMax: () => this.#topicConfigs.catchUpBytesPerSecondMax(),
       intake: directories.intake,
       memory: this.#options.memory,
+      tiers: this.tiering,
       connect: (id) => this.reachability.watch(id, connections.connect(id)),
       alterPartition: (request) => controller.alterPartition(request),
       onDirectoryFailed: (id) => directories.failed.add(id),
@@ -402,6 +425,7 @@ export class BrokerServer implements MetadataFollower {
       nodeId: broker.nodeId,
       rack: config.rack,
       parentId: config.parentId,
+      hasRemoteStore: this.#options.store !== null,
       clusterId: directories.clusterId,
       incarnationId: broker.incarnationId,
       directoryIds: directories.workingIds,
@@ -424,6 +448,7 @@ export class BrokerServer implements MetadataFollower {
 
   async stop(): Promise<void> {
     this.#compression.stop();
+    this.tiering.stop();
     this.#lifecycle.stop();
     this.#diskTrouble.stop();
     this.#meter.stop();
@@ -462,6 +487,7 @@ export class BrokerServer implements MetadataFollower {
     this.groups.imageChanged([...delta.removedTopics.values()].map(({ name }) => name));
     if (metadata.isComplete) this.#producerIds.notePosition(image.nextProducerId);
     this.transactions.imageChanged();
+    this.tiering.imageChanged();
     if (delta.brokers.size > 0) this.schemas.brokersChanged();
     this.#assignments.metadataApplied(delta);
     if (metadata.isComplete) noteApplied(this.#options.directories, image);

@@ -7,6 +7,7 @@
 
 import type { MemoryBudget } from "../base/memory-budget.ts";
 import type { Env } from "../base/ports/env.ts";
+import type { ObjectStore } from "../base/ports/object-store.ts";
 import { randomUuid, type Uuid, zeroUuid } from "../base/uuid.ts";
 import { sleep } from "../base/with-timeout.ts";
 import type { BootstrapUser } from "../cluster/controller/users.ts";
@@ -43,6 +44,7 @@ import { openAudit } from "./security/audit-log.ts";
 import { loadBootstrapUser } from "./security/bootstrap-user.ts";
 import { BrokerSecurity } from "./security/login/listener-security.ts";
 import { NodeTls } from "./security/node-tls.ts";
+import { openRemoteStore, remoteUrlOf, tieringProblems } from "./storage/broker-tiering.ts";
 import { restrictMetadataFolder } from "./storage/directory-layout.ts";
 import { LogDirectories } from "./storage/log-directories.ts";
 import { metadataLogConfig, metadataTopic } from "./storage/replica-logs.ts";
@@ -61,6 +63,7 @@ interface NodeDeps {
   readonly incarnationId: Uuid;
   readonly directories: LogDirectories;
   readonly memory: MemoryBudget;
+  readonly store: ObjectStore | null;
   readonly executor: CleaningExecutor;
   readonly tls: NodeTls;
   readonly bootstrapUser: BootstrapUser | null;
@@ -80,6 +83,8 @@ export async function startNode(
   onLocked?: () => void,
 ): Promise<RunningNode> {
   const bootstrapUser = await loadBootstrapUser(config, env);
+  const remoteUrl = remoteUrlOf(config);
+  const store = remoteUrl === null ? null : await openRemoteStore(remoteUrl, env);
   const incarnationId = randomUuid(env.random);
   const memory = openMemoryBudget(config, env.metrics);
   const directories = await LogDirectories.open(config, env, { incarnationId, onLocked, memory });
@@ -91,6 +96,7 @@ export async function startNode(
       incarnationId,
       directories,
       memory,
+      store,
       executor,
       tls,
       bootstrapUser,
@@ -185,6 +191,7 @@ export class RunningNode {
           broker,
           directories,
           memory: deps.memory,
+          store: deps.store,
           tls: this.tls,
           raft,
           metadata: metadata.holder,
@@ -216,6 +223,8 @@ export class RunningNode {
     this.problems.add(() => this.brokerServer?.reachability.problems() ?? []);
     this.problems.add(() => this.brokerServer?.verdict.problems() ?? []);
     this.problems.add(() => dormantCompressionNotes(metadata.image));
+    const tiering = this.brokerServer?.tiering;
+    if (tiering) this.problems.add(() => [...tieringProblems(tiering, metadata.image)]);
     this.problems.add(() => this.tls.problems());
     this.problems.add(() =>
       raft.twinProblem === null ? [] : [{ kind: "duplicate-id", text: raft.twinProblem }],

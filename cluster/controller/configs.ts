@@ -38,6 +38,7 @@ import {
 } from "../metadata/metadata-version.ts";
 import type { NewRecord } from "../metadata/records.ts";
 import { isRegistryTopic, unsafeSchemasConfig } from "../metadata/schema-registry.ts";
+import { asksForTier, tieringConfigs } from "../metadata/tiers.ts";
 import { electionConfigRecords } from "./elections.ts";
 import { factorChosenMark } from "./internal-replicas.ts";
 import {
@@ -46,6 +47,7 @@ import {
   type ControllerSettings,
   minIsrConfig,
 } from "./settings.ts";
+import { tierRecordsFor } from "./tiers.ts";
 
 /** Kafka's AlterConfigOp. */
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 } as const;
@@ -212,6 +214,15 @@ class ConfigChanges {
     if (after.has(deadLetterTopicConfig)) requireShareGroups(this.#image);
     if (scope === "group") this.#admitGroup(resourceName, before, after);
     if (scope === "allBrokers") this.#keepMinIsr(after, edited);
+    if (scope === "topic") {
+      const setsEnable = isReplaced ? !asksForTier(before) : edited.has(tieringConfigs.enable);
+      const topic = {
+        topicId: this.#image.topicIdsByName.get(resourceName)!,
+        name: resourceName,
+        setsEnable,
+      };
+      this.#records.push(...tierRecordsFor(this.#image, { ...topic, configs: after }, this.#settings.topics));
+    }
     for (const name of new Set([...after.keys(), ...before.keys()])) {
       const value = after.get(name) ?? null;
       if (value === (before.get(name) ?? null)) continue;

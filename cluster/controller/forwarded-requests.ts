@@ -9,6 +9,7 @@ import type { Input } from "../../proto/kafka/schema.ts";
 import type { ForwardRequest } from "../../proto/peer/peer-api.ts";
 import { asSteps, type Steps } from "../machine/steps.ts";
 import type { MetadataImage } from "../metadata/image.ts";
+import { type TierChangeRequest, tierChangeApiKey } from "../metadata/tiers.ts";
 import { decideCreateAcls, decideDeleteAcls } from "./acls.ts";
 import { decideAssignReplicasToDirs } from "./broker-requests.ts";
 import { decideUnregisterBroker } from "./brokers.ts";
@@ -20,6 +21,7 @@ import type { MutationQuota } from "./mutation-quotas.ts";
 import { decideAlterQuotas } from "./quotas.ts";
 import { decideAlterPartitionReassignments } from "./reassignments.ts";
 import type { ControllerDecision, ControllerSettings, Decide } from "./settings.ts";
+import { tierChangeRecords } from "./tiers.ts";
 import { decideCreatePartitions, decideCreateTopics, decideDeleteTopics } from "./topics.ts";
 import { decideUpdateFeatures, type QuorumVersion } from "./update-features.ts";
 import { decideAlterUsers } from "./users.ts";
@@ -142,6 +144,13 @@ const byApiKey: ReadonlyMap<number, Prepare> = new Map([
   decideWith(apis.AlterPartitionReassignments, decideAlterPartitionReassignments),
   decideWith(apis.UnregisterBroker, decideUnregisterBroker),
   decideWith(apis.AssignReplicasToDirs, decideAssignReplicasToDirs),
+  [
+    tierChangeApiKey,
+    ({ body }) => {
+      const request: TierChangeRequest = JSON.parse(Buffer.from(body).toString());
+      return (image) => ({ records: tierChangeRecords(image, request), reply: new Uint8Array(0) });
+    },
+  ],
 ]);
 
 /** Null if the controller does not handle this API. Throws ProtocolError if the body is malformed. */

@@ -44,6 +44,7 @@ import {
   minIsrConfig,
   type TopicSettings,
 } from "./settings.ts";
+import { tierRecordsFor } from "./tiers.ts";
 
 const duplicateTopic: ApiError = { error: "INVALID_REQUEST", text: "the request contains it twice" };
 const unknownTopic: ApiError = { error: "UNKNOWN_TOPIC_OR_PARTITION", text: "the topic does not exist" };
@@ -173,6 +174,8 @@ class TopicCreation {
         topicId,
         own.partitions.map(({ replicas }) => replicas),
       );
+    const tierRecords = this.#tierRecords(topic, topicId);
+    if (isApiError(tierRecords)) return failedTopic(topic.name, tierRecords);
     const count = topic.numPartitions === -1 ? settings.partitionsDefault : topic.numPartitions;
     if (topic.assignments.length === 0 && !this.#placements.admit(count))
       return failedTopic(topic.name, tooManyPartitions);
@@ -186,7 +189,18 @@ class TopicCreation {
     if (!mutations.admit(assignment.length)) return failedTopic(topic.name, overQuota);
     this.#names.add(topic.name);
     yield* this.#addRecords(topic, topicId, assignment);
+    this.records.push(...tierRecords);
     return this.#result(topic, topicId, assignment);
+  }
+
+  #tierRecords({ name, configs }: NewTopic, topicId: Uuid): NewRecord[] | ApiError {
+    const topic = { topicId, name, configs: new Map(configs.map((one) => [one.name, one.value!])) };
+    try {
+      return tierRecordsFor(this.#image, { ...topic, setsEnable: true }, this.#context.settings.topics);
+    } catch (error) {
+      if (!(error instanceof BrokerError)) throw error;
+      return { error: error.errorName, text: error.message };
+    }
   }
 
   #result(topic: NewTopic, topicId: Uuid, assignment: ReplicaAssignment): NewTopicResult {

@@ -79,6 +79,8 @@ function* conversions(
   level: number,
   topics?: Pick<TopicSettings, "effective">,
 ): Generator<NewRecord> {
+  if (level < requiredVersion.tiering && image.storeMarker.name !== "")
+    yield { type: "StoreMarker", name: "" };
   if (level < requiredVersion.mirrors) {
     for (const topicId of image.mirrors.keys()) yield { type: "TopicMirror", topicId };
     for (const key of image.mirrorNotes.keys()) yield { type: "MirrorNote", key, value: null };
@@ -186,6 +188,10 @@ function raiseProblem(
 
 function lowerProblem(image: MetadataImage, level: number): ApiError | null {
   const fail = (text: string): ApiError => ({ error: "FEATURE_UPDATE_FAILED", text });
+  if (level < requiredVersion.tiering && image.tiers.size + image.retiredTiers.size > 0) {
+    const remedy = "switch it off for all topics, and wait until their remote records are deleted";
+    return fail(`${metadataVersionFeature} ${level} has no tiered storage: ${remedy}`);
+  }
   const settings = level < requiredVersion.shareGroups ? shareSettingsIn(image) : [];
   if (settings.length > 0)
     return fail(`${metadataVersionFeature} ${level} has no share groups: first reset ${settings.join(", ")}`);

@@ -6,6 +6,7 @@
 //     BASE.log.START.deleted          segment that was deleted when the log start offset moved to START
 //     BASE.log.cleaned                segment that the cleaner has written and that is not in the log yet
 //     OFFSET.snapshot                 producer state up to this offset
+//     OFFSET.inherited                producer state of a tiered log that began empty at this offset
 //     OFFSET.resume                   lets recovery begin at this offset, within a segment
 
 /** Marks files and folders that are being deleted. */
@@ -17,6 +18,7 @@ export const setAsideSuffix = "-aside";
 /** Says why its folder was set aside, or is about to be. */
 export const reasonFile = "set-aside.txt";
 export const resumeSuffix = ".resume";
+export const inheritedSuffix = ".inherited";
 export const cleanedSuffix = ".cleaned";
 
 const segmentPattern = /^(\d{20})\.log$/;

@@ -4,7 +4,7 @@
 // file that was removed or replaced, so leader epochs and producer snapshots above the recovery point may
 // describe batches that were truncated, and are rebuilt from the batches. For the same reason an epoch need
 // not be in its file when the append is acknowledged, only before a recovery point above it is written.
-import { type DiskError, isDiskFull } from "../../base/disk-error.ts";
+import { DiskError, isDiskFull } from "../../base/disk-error.ts";
 import type { DiskFile } from "../../base/ports/disk.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
@@ -22,13 +22,13 @@ import type { Syncable, SyncRounds } from "./durability/sync-rounds.ts";
 import { baseOffsetsOf } from "./file-names.ts";
 import { LeaderEpochCache, LeaderEpochFile } from "./leader-epoch-cache.ts";
 import { ProducerExpiry } from "./producer-expiry.ts";
-import { ProducerSnapshots } from "./producer-snapshots.ts";
+import { ProducerSnapshots, snapshotBytes } from "./producer-snapshots.ts";
 import { ProducerState } from "./producer-state.ts";
 import { Purges } from "./purges.ts";
 import { asLogDamage, recoverSegments, runAllSteps, type Steps, type TornTail } from "./recovery.ts";
 import type { LogConfig } from "./replica-log.ts";
 import { type ResumePoint, resumeBytesMin, takeResumePoint, writeResumePoint } from "./resume-points.ts";
-import type { BrokenBatchError } from "./segments/batch-check.ts";
+import { BrokenBatchError } from "./segments/batch-check.ts";
 import type { IdleFiles } from "./segments/idle-files.ts";
 import type { PageCache } from "./segments/page-cache.ts";
 import { Segment, type SegmentOptions, type WrittenSegment } from "./segments/segment.ts";
@@ -273,6 +273,18 @@ export class LogFolder {
     return new BrokerError("CORRUPT_MESSAGE", text);
   }
 
+  /** Runs something that uses the disk. Errors mark the log as damaged, or the directory as failed. */
+  guard<T>(run: () => T): T {
+    this.directory.checkUsable();
+    try {
+      return run();
+    } catch (error) {
+      if (error instanceof BrokenBatchError) throw this.damaged(error);
+      if (!(error instanceof DiskError)) throw error;
+      throw this.directory.failed(error);
+    }
+  }
+
   // ---- Segments ----
 
   #segmentOptions(indexIntervalBytes: number): Omit<SegmentOptions, "baseOffset"> {
@@ -496,6 +508,20 @@ export class LogFolder {
     transactions.settle(Math.min(end, this.directory.offsets.stored("highWatermark", this.name)));
   }
 
+  producersBelow(offset: number): Uint8Array {
+    return snapshotBytes(this.producers.below(offset), (part) => this.env.codecs.crc32c(part));
+  }
+
+  /** `segments` must be empty. The next sync makes the state durable. */
+  inheritProducers(segments: readonly Segment[], snapshot: Uint8Array): void {
+    this.create();
+    this.#snapshots.remove(() => true);
+    const file = this.#snapshots.inherit(segments[0]!.baseOffset, snapshot);
+    if (file === null) throw this.directory.full("the producer state of a new replica was to be written");
+    this.#unsyncedFiles.push(file);
+    this.reloadProducers(segments);
+  }
+
   /** After a truncation. */
   reloadProducers(segments: readonly Segment[]): void {
     this.producers = runAllSteps(this.#snapshots.load(segments));
@@ -509,6 +535,7 @@ export class LogFolder {
     this.epochs = new LeaderEpochCache();
     this.producers = new ProducerState();
     this.#snapshots.remove(() => true);
+    this.#snapshots.removeInherited();
     this.snapshotSize = 0;
     this.resumePoints = [];
   }

@@ -6,7 +6,7 @@
 // the batches; `durableEnd` rises only once records, file names and truncations of epochs are on stable
 // storage.
 import { assert } from "../../base/assert.ts";
-import { DiskError, isDiskFull } from "../../base/disk-error.ts";
+import { isDiskFull } from "../../base/disk-error.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { wholeBatchesEnd } from "../../proto/batch/walk.ts";
 import { BrokerError } from "../../proto/errors.ts";
@@ -34,15 +34,17 @@ import type {
   SequenceCheck,
   TimestampHit,
 } from "./replica-log.ts";
-import { expiredSegments, isTooOld, mustRoll } from "./retention.ts";
-import { BrokenBatchError, findFollowerAppendProblem, stampBatches } from "./segments/batch-check.ts";
+import { mustRoll } from "./retention.ts";
+import { findFollowerAppendProblem, stampBatches } from "./segments/batch-check.ts";
 import type { Segment } from "./segments/segment.ts";
 import {
+  bytesFrom,
   findAborted,
   findFirstSince,
   findLatest,
   readSegments,
   segmentHolding,
+  startAfterRetention,
   type TimeRange,
   truncateSegments,
 } from "./segments/segment-list.ts";
@@ -252,6 +254,16 @@ export class PartitionLog implements ReplicaLog {
     return this.folder.producers.check(batches, at, followsFailure);
   }
 
+  producersBelow(offset: number): Uint8Array {
+    return this.folder.producersBelow(offset);
+  }
+
+  inheritProducers(snapshot: Uint8Array): void {
+    this.#guard(() => this.folder.inheritProducers(this.#segments, snapshot));
+    this.#unsynced.hasNewNames = true;
+    this.tail.reset();
+  }
+
   // ---- Transactions ----
 
   checkMarker(end: TransactionEnd): MarkerCheck {
@@ -295,6 +307,10 @@ export class PartitionLog implements ReplicaLog {
 
   readAhead(range: ReadAheadRange): BatchesAhead | null {
     return segmentHolding(this.#segments, range.from).readAhead(range, this.#active);
+  }
+
+  bytesFrom(offset: number): number {
+    return this.#guard(() => bytesFrom(this.#segments, offset));
   }
 
   findTimestamp(timestamp: number, { upTo }: { upTo: number }): TimestampHit | null {
@@ -412,16 +428,7 @@ export class PartitionLog implements ReplicaLog {
 
   startAfterRetention(limits: RetentionLimits, upTo: number, isStuck = false): number {
     const nowMs = this.folder.env.clock.wallMs();
-    const { byTime, bySize } = expiredSegments(this.#segments, limits, { upTo, nowMs });
-    const isAll = byTime + bySize === this.#segments.length;
-    // The active segment can be deleted only once there is another. On a full disk there is none, and it
-    // stays.
-    const count = isAll && !this.tryRoll() ? byTime + bySize - 1 : byTime + bySize;
-    this.folder.reportRetention(this.#segments.slice(0, Math.min(byTime, count)), "time");
-    this.folder.reportRetention(this.#segments.slice(byTime, count), "size");
-    const first = this.#segments[count]!;
-    const isCut = isStuck && first.end > upTo && isTooOld(first, limits, nowMs);
-    return Math.max(this.#start, isCut ? upTo : first.baseOffset);
+    return Math.max(this.#start, startAfterRetention(this, limits, { upTo, nowMs, isStuck }));
   }
 
   /** False if the disk is full, or a truncation has to be synced first. */
@@ -581,16 +588,8 @@ export class PartitionLog implements ReplicaLog {
     for (const file of this.folder.takeUnsyncedFiles()) file.close();
   }
 
-  /** Runs something that uses the disk. Errors mark the log as damaged, or the directory as failed. */
   #guard<T>(run: () => T): T {
-    this.#directory.checkUsable();
-    try {
-      return run();
-    } catch (error) {
-      if (error instanceof BrokenBatchError) throw this.folder.damaged(error);
-      if (!(error instanceof DiskError)) throw error;
-      throw this.#directory.failed(error);
-    }
+    return this.folder.guard(run);
   }
 
   #describe(what: string): string {

@@ -24,7 +24,7 @@ import {
 } from "../../proto/batch/header.ts";
 import type { FileDeletion } from "./directories/file-deletion.ts";
 import { readWholeFile, writeNewFile } from "./durability/atomic-file.ts";
-import { paddedOffset, resumeSuffix } from "./file-names.ts";
+import { inheritedSuffix, paddedOffset, resumeSuffix } from "./file-names.ts";
 import { type EndedRange, OpenTransactions, UnstableTransactions } from "./open-transactions.ts";
 import {
   batchesRemembered,
@@ -218,6 +218,15 @@ export class ProducerSnapshots {
     return file;
   }
 
+  /** For an empty log. The state is committed, so unlike a snapshot it is valid above the recovery point. */
+  inherit(offset: number, bytes: Uint8Array): DiskFile | null {
+    return writeNewFile(this.#env.disk, this.#inheritedPath(offset), bytes);
+  }
+
+  #inheritedPath(offset: number): string {
+    return `${this.#folder}/${paddedOffset(offset)}${inheritedSuffix}`;
+  }
+
   /** The resume point at this offset is then deleted with its snapshot. */
   addResumePoint(offset: number): void {
     this.#kept?.push({ offset, isSnapshot: false });
@@ -228,15 +237,24 @@ export class ProducerSnapshots {
     for (const file of this.#files()) if (isRemoved(file.offset)) this.#env.disk.remove(this.#pathOf(file));
   }
 
+  removeInherited(): void {
+    for (const name of this.#env.disk.list(this.#folder))
+      if (name.endsWith(inheritedSuffix)) this.#env.disk.remove(`${this.#folder}/${name}`);
+  }
+
   /** The newest intact snapshot up to `endMax`, or else the state of a log that begins at `start`. */
   newest(start: number, endMax: number): ProducersUpTo {
-    const { disk, codecs, clock } = this.#env;
     for (const file of this.#files().reverse()) {
-      const bytes = file.isSnapshot && file.offset <= endMax ? readWholeFile(disk, this.#pathOf(file)) : null;
-      const producers = bytes && parseSnapshot(bytes, clock.wallMs(), (part) => codecs.crc32c(part));
+      const producers = file.isSnapshot && file.offset <= endMax ? this.#read(this.#pathOf(file)) : null;
       if (producers) return { producers, end: file.offset };
     }
-    return { producers: new ProducerState(), end: start };
+    return { producers: this.#read(this.#inheritedPath(start)) ?? new ProducerState(), end: start };
+  }
+
+  #read(path: string): ProducerState | null {
+    const { disk, codecs, clock } = this.#env;
+    const bytes = readWholeFile(disk, path);
+    return bytes && parseSnapshot(bytes, clock.wallMs(), (part) => codecs.crc32c(part));
   }
 
   /**

@@ -180,6 +180,21 @@ export class ProducerState {
     return found;
   }
 
+  /**
+   * What a log that begins at `offset` cannot learn from its own batches. It omits transactions, because
+   * tiered storage takes records only after their transaction has ended.
+   */
+  below(offset: number): ProducerState {
+    const entries = new Map<number, ProducerEntry>();
+    for (const [id, entry] of this.#entries) {
+      const batches = entry.batches.filter(({ lastOffset }) => lastOffset < offset);
+      const markerOffset = entry.markerOffset < offset ? entry.markerOffset : -1;
+      if (batches.length > 0 || lastOffsetOf(entry) < offset)
+        entries.set(id, { ...entry, batches, markerOffset });
+    }
+    return new ProducerState(entries);
+  }
+
   /** The offset after the last batch of those producers that were last seen before `beforeMs` (unix ms). */
   endOfIdle(beforeMs: number): number {
     let end = 0;

@@ -40,6 +40,15 @@ export interface RetentionLimits {
   readonly retentionBytes: number;
 }
 
+export interface RetainedSegment {
+  readonly end: number;
+  readonly size: number;
+  /** The largest timestamp of its records, or the file's modification time if they have none. */
+  readonly youngestMs: number;
+  /** Of the file, which this asks the disk for. */
+  readonly modifiedMs?: number;
+}
+
 export interface AppendedRange {
   baseOffset: number;
   /** One past the last offset appended. */
@@ -172,13 +181,17 @@ export interface ReplicaLog {
   /** Whether the producer has an open transaction in this epoch. */
   hasOpenTransaction(producerId: number, producerEpoch: number): boolean;
   producers(): ProducerStatus[];
+  /** The producer state that a replica needs if it starts empty at `offset`, as a snapshot. */
+  producersBelow(offset: number): Uint8Array;
+  /** For such a replica, while its log is empty. Durable with the next sync. */
+  inheritProducers(snapshot: Uint8Array): void;
   /**
    * Where readers of committed records have to stop: the first offset of the oldest transaction that is open,
    * or whose marker is not below `highWatermark`; `highWatermark` without one.
    */
   lastStableOffset(highWatermark: number): number;
   /** The aborted transactions with records in [from, upTo), in any order. */
-  abortedTransactions(range: { from: number; upTo: number }): AbortedTransaction[];
+  abortedTransactions(range: { from: number; upTo: number }): (AbortedTransaction & { lastOffset: number })[];
   /** Whether `bytes` more could be appended now. An append can still find the disk full. */
   hasRoom?(bytes: number): boolean;
 
@@ -200,7 +213,9 @@ export interface ReplicaLog {
    */
   readAhead?(range: ReadAheadRange): BatchesAhead | null;
   /** What retention goes by, oldest first. */
-  readonly segments?: readonly { readonly end: number; readonly size: number; readonly youngestMs: number }[];
+  readonly segments?: readonly RetainedSegment[];
+  /** The size of the batches from the one that holds `offset` on. */
+  bytesFrom(offset: number): number;
   /** First record with timestamp >= `timestamp` below `upTo`; null when there is none. */
   findTimestamp(timestamp: number, options: { upTo: number }): TimestampHit | null;
   /** The record with the largest timestamp below `upTo`. */

@@ -2,14 +2,7 @@
 //
 // Source: Kafka, LogSegment.shouldRoll, LogSegment.largestTimestamp and UnifiedLog.deleteOldSegments.
 import { batch, batchHeaderBytes } from "../../proto/batch/header.ts";
-import type { LogConfig, RetentionLimits } from "./replica-log.ts";
-
-interface RetainedSegment {
-  readonly end: number;
-  readonly size: number;
-  /** The largest timestamp of its records, or the file's modification time if they have none. */
-  readonly youngestMs: number;
-}
+import type { LogConfig, RetainedSegment, RetentionLimits } from "./replica-log.ts";
 
 /**
  * How many of the oldest segments to delete: first those that are too old, then those over the size limit.

@@ -26,6 +26,7 @@ import type {
   RegisterBrokerRecord,
 } from "./records.ts";
 import { SecurityDraft } from "./security-image.ts";
+import { TiersDraft } from "./tiers-image.ts";
 
 /** Has the shape of the journal's envelope. */
 export interface RecordEnvelope {
@@ -106,6 +107,15 @@ export function applyRecord(draft: ImageDraft, record: MetadataRecord, offset: n
     case "MirrorNote":
       draft.setMirrorNote(record.key, record.value);
       return;
+    case "TopicTier":
+      draft.tiers.apply(record);
+      draft.configsChanged(record.topicId);
+      return;
+    case "TierPointer":
+    case "RetiredTier":
+    case "StoreMarker":
+      draft.tiers.apply(record);
+      return;
     case "NoOp":
       return;
     default:
@@ -124,6 +134,7 @@ function brokerOf(record: RegisterBrokerRecord, epoch: number): BrokerImage {
     peerPort: record.peerPort,
     rack: record.rack,
     parentId: record.parentId < 0 ? null : record.parentId,
+    ...(record.hasRemoteStore && { hasRemoteStore: true }),
     versions: hasVersions ? { min: record.versionMin, max: record.versionMax } : preReleaseVersions,
     directoryIds: record.logDirs,
     fenced: record.fenced,
@@ -212,6 +223,7 @@ export function configKeyOf(record: Pick<ConfigRecord, "resourceType" | "resourc
  */
 export class ImageDraft {
   readonly security: SecurityDraft;
+  readonly tiers: TiersDraft;
   readonly #base: MetadataImage;
   #brokers: Map<number, BrokerImage> | null = null;
   #topics: Map<Uuid, TopicImage> | null = null;
@@ -232,6 +244,7 @@ export class ImageDraft {
   constructor(base: MetadataImage) {
     this.#base = base;
     this.security = new SecurityDraft(base);
+    this.tiers = new TiersDraft(base);
     this.#nextProducerId = base.nextProducerId;
   }
 
@@ -263,6 +276,7 @@ export class ImageDraft {
     const topic = this.#topic(topicId);
     assert(topic !== undefined, `a record removes topic ${topicId}, which does not exist`);
     if ((this.#mirrors ?? this.#base.mirrors).has(topicId)) this.setMirror(topicId, undefined);
+    this.tiers.retire(topicId);
     this.#topics ??= new Map(this.#base.topics);
     this.#topics.delete(topicId);
     this.#topicIdsByName ??= new Map(this.#base.topicIdsByName);
@@ -301,6 +315,13 @@ export class ImageDraft {
     if (value === null) values.delete(name);
     else values.set(name, value);
     this.#setConfigs(key, values);
+  }
+
+  /** Something other than a config has changed the topic's effective settings. */
+  configsChanged(topicId: Uuid): void {
+    const topic = this.#topic(topicId);
+    assert(topic !== undefined, `a record changes topic ${topicId}, which does not exist`);
+    this.#changedConfigs.add(`topic:${topic.name}`);
   }
 
   setMirror(topicId: Uuid, mirror: TopicMirror | undefined): void {
@@ -343,6 +364,7 @@ export class ImageDraft {
       mirrors: this.#mirrors ?? base.mirrors,
       mirrorNotes: this.#mirrorNotes ?? base.mirrorNotes,
       ...this.security.finish(),
+      ...this.tiers.finish(),
     };
     const delta: MetadataDelta = {
       brokers: this.#changedBrokers,

@@ -6,6 +6,7 @@ import type { TopicMirror } from "../../proto/mirror.ts";
 import type { Acl } from "../../proto/security/acl.ts";
 import type { Quota } from "../../proto/security/quota.ts";
 import type { ScramCredential, ScramMechanism } from "../../proto/security/scram-credential.ts";
+import { noTiers, type TiersImage } from "./tiers.ts";
 
 /** An inclusive range of metadata.version levels. */
 export interface MetadataVersionRange {
@@ -30,6 +31,8 @@ export interface BrokerImage {
   readonly rack: string | null;
   /** For an extra broker (ottla.brokers.per.node), the id of the first broker of its node. */
   readonly parentId: number | null;
+  /** Present if the broker has ottla.remote.url. */
+  readonly hasRemoteStore?: true;
   /** Levels of metadata.version that the broker knows. */
   readonly versions: MetadataVersionRange;
   /** The broker's working log directories. */
@@ -73,7 +76,7 @@ export interface TopicImage {
 /** "topic:NAME", "group:ID", "broker:ID", or "broker:" for the defaults of all brokers. */
 export type ConfigKey = string;
 
-export interface MetadataImage {
+export interface MetadataImage extends TiersImage {
   /** One past the offset of the last record applied. */
   readonly end: number;
   /** Epoch of the last record applied. */
@@ -126,6 +129,7 @@ export const emptyImage: MetadataImage = {
   quotas: new Map(),
   mirrors: new Map(),
   mirrorNotes: new Map(),
+  ...noTiers,
 };
 
 // ---- Queries ----
@@ -213,8 +217,10 @@ export function deltaBetween(before: MetadataImage, after: MetadataImage): Metad
   for (const topic of before.topics.values())
     if (!after.topics.has(topic.topicId)) removedTopics.set(topic.topicId, topic);
   const configs = changedKeys(before.configs, after.configs);
-  for (const { topicId, name } of after.topics.values())
+  for (const { topicId, name } of after.topics.values()) {
     if (!isSameRole(before.mirrors.get(topicId), after.mirrors.get(topicId))) configs.add(`topic:${name}`);
+    if (before.tiers.has(topicId) !== after.tiers.has(topicId)) configs.add(`topic:${name}`);
+  }
   return { brokers: changedKeys(before.brokers, after.brokers), partitions, removedTopics, configs };
 }
 

@@ -17,6 +17,7 @@ import {
 } from "./image.ts";
 import { decodeRecord, encodeRecord, type NewRecord } from "./records.ts";
 import { securityRecords } from "./security-image.ts";
+import { tierRecords } from "./tiers-image.ts";
 
 const snapshotFormat = 1;
 
@@ -86,6 +87,7 @@ function* imageRecords(image: MetadataImage): Generator<NewRecord> {
       endPoints: broker.listeners,
       rack: broker.rack,
       parentId: broker.parentId ?? -1,
+      hasRemoteStore: broker.hasRemoteStore === true,
       fenced: broker.fenced,
       inControlledShutdown: broker.inControlledShutdown,
       logDirs: broker.directoryIds,
@@ -115,6 +117,7 @@ function* imageRecords(image: MetadataImage): Generator<NewRecord> {
   }
   yield { type: "ProducerIds", brokerId: -1, brokerEpoch: -1, nextProducerId: image.nextProducerId };
   yield* securityRecords(image);
+  yield* tierRecords(image);
 }
 
 function recordOf(partition: PartitionImage): NewRecord {

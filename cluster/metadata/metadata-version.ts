@@ -11,7 +11,8 @@
 //      the sync journal, whose records an older release would not restore after a power cut
 //   6  mirrors: their records, and topics that refuse producers; compression.type is applied
 //   7  share groups: all brokers serve them; settings of groups, and of dead-letter topics
-//   8  delayed records of share groups, which are stored in pages; locks that members can reclaim
+//   8  delayed records of share groups, which are stored in pages; locks that members can reclaim;
+//      tiered storage
 //
 // Sources: KIP-584 (features), KIP-778 (upgrades of KRaft)
 import type { MetadataImage, MetadataVersionRange } from "./image.ts";
@@ -35,6 +36,7 @@ export const requiredVersion = {
   compression: 6,
   shareGroups: 7,
   delayedRecords: 8,
+  tiering: 8,
 } as const;
 
 /**

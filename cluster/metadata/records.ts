@@ -15,6 +15,7 @@ import { field, type Input, list, type MessageSchema, message, struct } from "..
 import { joinChunks, Writer } from "../../proto/kafka/writer.ts";
 import { type EncodedMirror, topicMirrorFields } from "../../proto/mirror.ts";
 import type { AclFields, EntityPart } from "../../proto/security/admin-codes.ts";
+import type { TierPointer } from "./tiers.ts";
 
 interface EndPoint {
   name: string;
@@ -39,6 +40,7 @@ export interface RegisterBrokerRecord {
   versionMax: number;
   /** -1 unless it is an extra broker. */
   parentId: number;
+  hasRemoteStore: boolean;
 }
 
 interface UnregisterBrokerRecord {
@@ -182,6 +184,11 @@ interface RecordValues {
   ClientQuota: ClientQuotaRecord;
   TopicMirror: TopicMirrorRecord;
   MirrorNote: MirrorNoteRecord;
+  /** A tier id of -1 retires the topic's tier. */
+  TopicTier: { topicId: Uuid; tierId: number };
+  TierPointer: { topicId: Uuid; partition: number; pointer: TierPointer };
+  RetiredTier: { folder: string; isEmptied: boolean };
+  StoreMarker: { name: string; foundBy: number[] };
 }
 
 type RecordName = keyof RecordValues;
@@ -216,6 +223,7 @@ const registerBroker = message<RegisterBrokerRecord>("RegisterBrokerRecord", opt
   field("versionMin", "int16", "0+; tag 10002"),
   field("versionMax", "int16", "0+; tag 10003"),
   field("parentId", "int32", "0+; tag 10004; = -1"),
+  field("hasRemoteStore", "bool", "0+; tag 10005"),
 ]);
 
 const unregisterBroker = message<UnregisterBrokerRecord>("UnregisterBrokerRecord", options, [
@@ -351,6 +359,39 @@ const mirrorNote = message<MirrorNoteRecord>("MirrorNoteRecord", options, [
   field("value", "string", "0+; null 0+"),
 ]);
 
+const topicTier = message<RecordValues["TopicTier"]>("TopicTierRecord", options, [
+  field("topicId", "uuid", "0+"),
+  field("tierId", "int64", "0+"),
+]);
+
+const tierPointer = message<RecordValues["TierPointer"]>("TierPointerRecord", options, [
+  field("topicId", "uuid", "0+"),
+  field("partition", "int32", "0+"),
+  struct("pointer", "TierPointer", "0+", [
+    field("start", "int64", "0+"),
+    field("end", "int64", "0+"),
+    field("sequence", "int64", "0+"),
+    field("key", "string", "0+"),
+    field("previousKey", "string", "0+"),
+    field("startPosition", "int64", "0+"),
+    field("endPosition", "int64", "0+"),
+    // Producers choose timestamps, and may exceed the integers that a number holds exactly.
+    field("maxTimestamp", "float64", "0+"),
+    field("youngestMs", "float64", "0+"),
+    list("epochs", "EpochStart", "0+", [field("epoch", "int32", "0+"), field("start", "int64", "0+")]),
+  ]),
+]);
+
+const retiredTier = message<RecordValues["RetiredTier"]>("RetiredTierRecord", options, [
+  field("folder", "string", "0+"),
+  field("isEmptied", "bool", "0+"),
+]);
+
+const storeMarker = message<RecordValues["StoreMarker"]>("StoreMarkerRecord", options, [
+  field("name", "string", "0+"),
+  field("foundBy", "[]int64", "0+"),
+]);
+
 interface RecordType<Name extends RecordName = RecordName> {
   readonly id: number;
   readonly name: Name;
@@ -387,6 +428,10 @@ const recordTypes: { readonly [Name in RecordName]: RecordType<Name> } = {
   // Kafka has no such records.
   TopicMirror: recordType(10_000, "TopicMirror", topicMirror),
   MirrorNote: recordType(10_001, "MirrorNote", mirrorNote),
+  TopicTier: recordType(10_002, "TopicTier", topicTier),
+  TierPointer: recordType(10_003, "TierPointer", tierPointer),
+  RetiredTier: recordType(10_004, "RetiredTier", retiredTier),
+  StoreMarker: recordType(10_005, "StoreMarker", storeMarker),
 };
 
 const frameVersion = 1;

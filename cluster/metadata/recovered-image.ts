@@ -5,6 +5,7 @@
 import { generationOf, perGeneration, startOf } from "../../proto/peer/generations.ts";
 import { positionAfterRecovery } from "../../proto/producer-ids.ts";
 import { type MetadataImage, machineOf, type PartitionImage } from "./image.ts";
+import { tieringConfigs } from "./tiers.ts";
 
 /**
  * inSync: a surviving replica has every committed record, as far as the image knows. behind: the only
@@ -36,12 +37,20 @@ export function recoveredImage(image: MetadataImage, { generation, term, lostIds
     ...image,
     end: startOf(generation),
     epoch: term,
+    configs: withDeletionPaused(image),
     nextProducerId: positionAfterRecovery(image.nextProducerId, generations),
     brokers: new Map([...image.brokers].map(([id, broker]) => [id, { ...broker, fenced: true }])),
     topics: new Map(
       [...image.topics].map(([id, topic]) => [id, { ...topic, partitions: topic.partitions.map(recover) }]),
     ),
   };
+}
+
+/** This may be a rehearsal on a copy, while the original cluster still needs its remote records. */
+function withDeletionPaused({ configs, tiers, retiredTiers }: MetadataImage): MetadataImage["configs"] {
+  if (tiers.size + retiredTiers.size === 0) return configs;
+  const ofAllBrokers = new Map(configs.get("broker:")).set(tieringConfigs.mayDelete, "false");
+  return new Map(configs).set("broker:", ofAllBrokers);
 }
 
 /** A lost replica stays eligible while no other one is, because its disk may still turn up. */

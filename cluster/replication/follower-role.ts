@@ -145,6 +145,7 @@ export class FollowerRole {
   #receive(part: PullPart): FollowerAction {
     if (part.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE)
       return part.purgedEnd > 0 ? this.#copyAgain(part) : this.#repair(part);
+    if (part.errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) return this.#inheritProducers(part);
     if (part.errorCode !== ErrorCode.NONE) {
       const error = errorName(part.errorCode);
       this.#host.context.log.debug({ ...this.#host.id, error }, "the leader could not serve this partition");
@@ -188,6 +189,16 @@ export class FollowerRole {
     this.#updateOffsets(part);
     this.#noteCaughtUp();
     return hasRecords ? "report" : "none";
+  }
+
+  /** Otherwise this replica, as the leader, would accept the retry of a batch that is already tiered. */
+  #inheritProducers({ readOffset, records }: PullPart): FollowerAction {
+    const { log } = this;
+    if (readOffset !== log.end || log.startOffset < log.end) return "newRound";
+    if (log.sizeBytes > 0) this.#restartEmptyAt(readOffset);
+    log.inheritProducers(records);
+    log.requestSync();
+    return "none";
   }
 
   #append(records: Uint8Array): void {

@@ -133,6 +133,16 @@ export class LeaderRole {
     return Math.min(this.log.storedStart, this.state.followersStart);
   }
 
+  /** As clients see it. With tiered storage, it differs from the start of `log`. */
+  get logStartOffset(): number {
+    const { context, id } = this.#host;
+    return context.tiers?.pointerOf(id)?.start ?? this.log.startOffset;
+  }
+
+  hasRemoteRecordsBelow(offset: number): boolean {
+    return offset > (this.#host.context.tiers?.pointerOf(this.#host.id)?.start ?? offset);
+  }
+
   get servesFromFollowers(): boolean {
     return this.#host.config.servesFromFollowers === true;
   }
@@ -323,7 +333,7 @@ export class LeaderRole {
       baseOffset,
       end,
       logAppendTimeMs: this.#host.config.timestampType === "LogAppendTime" ? timestamp : -1,
-      logStartOffset: this.log.startOffset,
+      logStartOffset: this.logStartOffset,
       leaderEpoch: this.leaderEpoch,
       duplicate,
     };
@@ -527,8 +537,25 @@ export class LeaderRole {
       this.#wakeSenders();
   }
 
+  /**
+   * Must precede `deleteRecordsBefore`, unless only local copies are to go. Null if the topic is not tiered.
+   * Otherwise it resolves with the offset to pass there, once that is the committed log start.
+   */
+  commitStart(offset: number): Promise<number> | null {
+    const remote = this.#host.context.tiers?.remoteLogOf(this.#host.id);
+    if (!remote) return null;
+    const start = this.#checkedStart(offset);
+    return remote.raiseStart(start).then(() => start);
+  }
+
   /** `offset` -1 deletes all committed records. Returns the log start offset. Throws OFFSET_OUT_OF_RANGE. */
   deleteRecordsBefore(offset: number): number {
+    const start = this.#checkedStart(offset);
+    if (start > this.log.startOffset) this.#raiseStart(start);
+    return this.log.startOffset;
+  }
+
+  #checkedStart(offset: number): number {
     const { highWatermark } = this.state;
     const start = offset === -1 ? highWatermark : offset;
     if (start < 0 || start > highWatermark) {
@@ -537,8 +564,7 @@ export class LeaderRole {
       const isUnknown = !this.state.knowsLatest && start > 0 && start <= this.log.end;
       throw new BrokerError(isUnknown ? "OFFSET_NOT_AVAILABLE" : "OFFSET_OUT_OF_RANGE", text);
     }
-    if (start > this.log.startOffset) this.#raiseStart(start);
-    return this.log.startOffset;
+    return start;
   }
 
   #raiseStart(offset: number): void {

@@ -45,16 +45,20 @@ export class MirrorAppends {
     if (expectedEnd !== log.end)
       throw new BrokerError("OFFSET_OUT_OF_RANGE", `the log ends at ${log.end}, not at ${expectedEnd}`);
     // This comes first, because only deleting what the source has deleted makes room on a full disk.
-    this.followStart(logStartOffset);
+    void this.followStart(logStartOffset);
     this.#leader.requireMinIsr();
     if (records !== null && records.length > 0) this.#appendBatches(records);
     else if (logStartOffset > log.end) this.#skipTo(logStartOffset, new Set(continuing));
   }
 
-  followStart(logStartOffset: number): void {
+  /** For a tiered topic, the result resolves once the start is committed, or is left to the next call. */
+  followStart(logStartOffset: number): Promise<unknown> | null {
     const leader = this.#leader;
-    if (isCopy(this.#host.config.mirror) && logStartOffset > leader.log.startOffset)
-      leader.deleteRecordsBefore(Math.min(logStartOffset, leader.highWatermark));
+    if (!isCopy(this.#host.config.mirror) || logStartOffset <= leader.logStartOffset) return null;
+    const start = Math.min(logStartOffset, leader.highWatermark);
+    const committed = leader.commitStart(start);
+    if (committed === null) leader.deleteRecordsBefore(start);
+    return committed?.catch(() => {}) ?? null;
   }
 
   /** The fingerprint of the last batch; null if the log is empty. */

@@ -6,7 +6,9 @@
 import { batch } from "../../proto/batch/header.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { AbortedTransaction, BatchesAhead, EpochEnd, ReplicaLog } from "../log/replica-log.ts";
+import type { TierPointer } from "../metadata/tiers.ts";
 import type { LeaderState } from "./leader-state.ts";
+import { endOfRemoteEpoch, NotLoadedError, type RemoteLog, remoteEpochAt } from "./remote-log.ts";
 
 export type Isolation = "readUncommitted" | "readCommitted";
 
@@ -31,6 +33,14 @@ export interface PartitionReadOptions {
    * reader should try again.
    */
   onCold?: ((loaded: Promise<void>) => void) | undefined;
+  /** Like `onCold`, for records in tiered storage. Without it, the read throws this error. */
+  onRemote?: ((error: NotLoadedError) => void) | undefined;
+}
+
+/** The remote part of a partition. Only its leader has the log. */
+export interface RemotePart {
+  readonly pointer: TierPointer;
+  readonly log: RemoteLog | null;
 }
 
 interface RecordsRoom {
@@ -79,29 +89,41 @@ export function lastStableOffsetOf({ log, highWatermark }: ReadableReplica): num
   return Math.max(log.startOffset, log.lastStableOffset(highWatermark));
 }
 
-export function readPartition(replica: ReadableReplica, options: PartitionReadOptions): PartitionRead {
+export function readPartition(
+  replica: ReadableReplica,
+  options: PartitionReadOptions,
+  remote: RemotePart | null = null,
+): PartitionRead {
   const { log, highWatermark } = replica;
   const { offset, maxBytes, minOneBatch, lastFetchedEpoch = -1, room, onCold } = options;
   const lastStableOffset = lastStableOffsetOf(replica);
   const isCommitted = options.isolation === "readCommitted";
   const readableEnd = isCommitted ? lastStableOffset : highWatermark;
+  const logStartOffset = remote?.pointer.start ?? log.startOffset;
   const result = {
     highWatermark,
     lastStableOffset,
-    logStartOffset: log.startOffset,
+    logStartOffset,
     readableEnd,
     abortedTransactions: noTransactions,
   };
-  if (offset < log.startOffset) throw outOfRange(log, offset);
+  if (offset < logStartOffset) throw outOfRange(logStartOffset, log.end, offset);
+  if (offset < log.startOffset && remote!.log === null)
+    throw new BrokerError("NOT_LEADER_OR_FOLLOWER", "only the leader reads from tiered storage");
   const diverges = ({ epoch, end }: EpochEnd): boolean => epoch !== lastFetchedEpoch || end < offset;
   // The first lookup is in memory; the second may read the disk.
   if (lastFetchedEpoch >= 0 && diverges(log.endOfEpoch(lastFetchedEpoch))) {
-    const found = endOfEpochForReader(log, lastFetchedEpoch);
+    const found = endOfEpochForReader(log, lastFetchedEpoch, remote?.pointer);
     if (diverges(found)) return { ...result, records: noRecords, diverging: found };
   }
-  if (offset > log.end) throw outOfRange(log, offset);
+  if (offset > log.end) throw outOfRange(logStartOffset, log.end, offset);
   if (offset >= readableEnd || (maxBytes === 0 && !minOneBatch))
     return { ...result, records: noRecords, diverging: null };
+  if (offset < log.startOffset) {
+    const batches = readRemote(remote!.log!, options, { localStart: log.startOffset, readableEnd });
+    if (batches !== null) return { ...result, ...batches, diverging: null };
+    return readPartition(replica, { ...options, offset: log.startOffset, lastFetchedEpoch: -1 }, remote);
+  }
   const loaded = onCold === undefined ? null : log.preload({ from: offset, maxBytes });
   if (loaded !== null) {
     onCold!(loaded);
@@ -129,6 +151,37 @@ export function readPartition(replica: ReadableReplica, options: PartitionReadOp
   return { ...result, records, abortedTransactions, diverging: null };
 }
 
+/** Skips empty batches, as a local read does. Null if the next record is in the local log. */
+function readRemote(
+  remote: RemoteLog,
+  { offset, maxBytes, minOneBatch, isolation, room, onRemote }: PartitionReadOptions,
+  { localStart, readableEnd }: { readonly localStart: number; readonly readableEnd: number },
+): Pick<PartitionRead, "records" | "abortedTransactions"> | null {
+  const nothing = { records: noRecords, abortedTransactions: noTransactions };
+  try {
+    const read = (from: number) => remote.read({ from, upTo: readableEnd, maxBytes });
+    let found = read(offset);
+    while (batch.recordCount(found.records, 0) === 0) {
+      const next = batch.nextOffset(found.records, 0);
+      if (next >= readableEnd) break;
+      if (next >= localStart) return null;
+      found = read(next);
+    }
+    const { length } = found.records;
+    if (length > maxBytes && !minOneBatch) return nothing;
+    const into = room?.free;
+    const records = into && length <= into.length ? into.subarray(0, length) : Buffer.allocUnsafeSlow(length);
+    records.set(found.records);
+    room?.take(records);
+    const isCommitted = isolation === "readCommitted";
+    return { records, abortedTransactions: isCommitted ? found.abortedTransactions : noTransactions };
+  } catch (error) {
+    if (!(error instanceof NotLoadedError) || onRemote === undefined) throw error;
+    onRemote(error);
+    return nothing;
+  }
+}
+
 /** The offset after the last of these whole batches, which were read at offset `from`. */
 export function endOfBatches(bytes: Uint8Array, from: number): number {
   let end = from;
@@ -142,16 +195,17 @@ export function endOfBatches(bytes: Uint8Array, from: number): number {
  * compaction. Followers get the earliest possible end, since they must not keep records that the leader
  * lacks.
  */
-export function endOfEpochForReader(log: ReplicaLog, epoch: number): EpochEnd {
+export function endOfEpochForReader(log: ReplicaLog, epoch: number, pointer?: TierPointer | null): EpochEnd {
   const found = log.endOfEpoch(epoch);
   if (epoch < 0) return found;
+  if (found.epoch < 0 && pointer) return endOfRemoteEpoch(pointer, epoch, log.afterGap(log.startOffset));
   if (found.epoch < 0) return { epoch, end: log.afterGap(log.startOffset) };
   const end = log.afterGap(found.end);
   return end > found.end ? { epoch, end } : found;
 }
 
-function outOfRange(log: ReplicaLog, offset: number): BrokerError {
-  const text = `offset ${offset} is not in the log, which has offsets ${log.startOffset} to ${log.end}`;
+function outOfRange(start: number, end: number, offset: number): BrokerError {
+  const text = `offset ${offset} is not in the log, which has offsets ${start} to ${end}`;
   return new BrokerError("OFFSET_OUT_OF_RANGE", text);
 }
 
@@ -167,28 +221,47 @@ function readableEndOf(replica: ReadableReplica, isolation: Isolation): number {
   return isolation === "readCommitted" ? lastStableOffsetOf(replica) : replica.highWatermark;
 }
 
-export function earliestOffset({ log, state }: LeaderReplica): OffsetResult {
-  const { startOffset } = log;
+export function earliestOffset(
+  { log, state }: LeaderReplica,
+  pointer: TierPointer | null = null,
+): OffsetResult {
+  const startOffset = pointer?.start ?? log.startOffset;
+  if (startOffset < log.startOffset)
+    return { offset: startOffset, timestamp: -1, leaderEpoch: remoteEpochAt(pointer!, startOffset) };
   const leaderEpoch = startOffset < log.end ? log.epochAt(startOffset) : state.leaderEpoch;
   return { offset: startOffset, timestamp: -1, leaderEpoch };
+}
+
+export function latestTieredOffset(pointer: TierPointer | null): OffsetResult {
+  if (pointer === null || pointer.key === "") return noOffset;
+  return { offset: pointer.end - 1, timestamp: -1, leaderEpoch: remoteEpochAt(pointer, pointer.end - 1) };
 }
 
 /** The first record with a timestamp >= `timestamp`. */
 export function offsetForTimestamp(
   leader: LeaderReplica,
   { timestamp, isolation }: { readonly timestamp: number; readonly isolation: Isolation },
+  remote: RemoteLog | null = null,
 ): OffsetResult {
   const { log, state } = leader;
-  const found = log.findTimestamp(timestamp, { upTo: readableEndOf(leader, isolation) });
+  const found =
+    remote?.findTimestamp(timestamp) ??
+    log.findTimestamp(timestamp, { upTo: readableEndOf(leader, isolation) });
   if (found !== null) return found;
   // The record may be committed without this leader knowing it yet.
   if (!state.knowsLatest) throw notAvailable(state);
   return noOffset;
 }
 
-export function maxTimestamp(leader: LeaderReplica, isolation: Isolation): OffsetResult {
+export function maxTimestamp(
+  leader: LeaderReplica,
+  isolation: Isolation,
+  remote: RemotePart | null = null,
+): OffsetResult {
   if (!leader.state.knowsLatest) throw notAvailable(leader.state);
-  return leader.log.findMaxTimestamp({ upTo: readableEndOf(leader, isolation) }) ?? noOffset;
+  const local = leader.log.findMaxTimestamp({ upTo: readableEndOf(leader, isolation) }) ?? noOffset;
+  if (!remote?.log || local.timestamp > remote.pointer.maxTimestamp) return local;
+  return remote.log.findTimestamp(Math.max(local.timestamp, remote.log.maxTimestamp())) ?? local;
 }
 
 function notAvailable({ leaderEpoch, highWatermark, epochStart }: LeaderState): BrokerError {

@@ -76,6 +76,8 @@ export class PartitionSender implements RecordSender {
   /** The next records are on a slow disk: "loading", then "loaded" until they are read. */
   #coldRead: "loading" | "loaded" | null = null;
   #isDetached = false;
+  /** The follower starts empty above records that are only in tiered storage. */
+  #lacksProducers: boolean;
 
   constructor(options: {
     role: LeaderRole;
@@ -90,6 +92,7 @@ export class PartitionSender implements RecordSender {
     this.directoryId = position.directoryId;
     this.role = role;
     this.#nextOffset = position.readOffset;
+    this.#lacksProducers = position.lastEpoch < 0 && role.hasRemoteRecordsBelow(position.readOffset);
     this.wake = (appendedBytes) => options.wake(this, appendedBytes);
     this.#onEnded = () => options.ended(this);
     role.attach(this);
@@ -163,6 +166,10 @@ export class PartitionSender implements RecordSender {
   #next(maxBytes: number, minOneBatch: boolean, buffer: MessageBuffer): PullPart | null {
     const { log, state } = this.role;
     const from = this.#nextOffset;
+    if (this.#lacksProducers && from < log.end) {
+      this.#lacksProducers = false;
+      return this.#part(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE, log.producersBelow(from), -1);
+    }
     this.#coldRead = null;
     const canRead = from < log.end && (maxBytes > 0 || minOneBatch);
     const range = { from, upTo: log.end, maxBytes, minOneBatch, into: buffer.free };

@@ -5,6 +5,7 @@
 // The role changes only in `applyImage`, and the high watermark survives the change. After its log directory
 // failed, the replica stays offline; a new one may start in another directory.
 import { assert } from "../../base/assert.ts";
+import type { Timer } from "../../base/ports/clock.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { isCopy } from "../../proto/mirror.ts";
@@ -18,10 +19,12 @@ import type {
   ReplicaLog,
 } from "../log/replica-log.ts";
 import type { PartitionImage } from "../metadata/image.ts";
+import type { TierPointer } from "../metadata/tiers.ts";
 import { FollowerRole } from "./follower-role.ts";
 import { type AppendOptions, type AppendResult, LeaderRole } from "./leader-role.ts";
 import { MirrorAppends } from "./mirror-appends.ts";
 import * as reads from "./partition-reads.ts";
+import { divergenceFromRemote } from "./remote-log.ts";
 import type { ReplicaContext, RoleHost } from "./replica-context.ts";
 import type { OpenedLog, PartitionConfig, TopicIdPartition } from "./replication-deps.ts";
 import type { TransactionGuard } from "./transaction-guards.ts";
@@ -38,6 +41,7 @@ export interface PartitionOwner {
 }
 
 const delayedCommitMs = 250;
+const leadAgainMs = 100;
 
 type PartitionRole = "leader" | "follower" | "none" | "offline";
 
@@ -56,6 +60,8 @@ export class Partition implements RoleHost {
   /** Used while the replica has no role. Otherwise the role owns the high watermark. */
   #highWatermark: number;
   #offlineReason: string | null = null;
+  /** Set while this replica is elected, and has yet to give way to the records in tiered storage. */
+  #leadTimer: Timer | null = null;
 
   constructor(options: {
     id: TopicIdPartition;
@@ -126,8 +132,18 @@ export class Partition implements RoleHost {
     return this.#log === null ? highWatermark : reads.lastStableOffsetOf({ log: this.#log, highWatermark });
   }
 
+  /** As clients see it. With tiered storage, it differs from the start of `log`. */
   get logStartOffset(): number {
-    return this.log.startOffset;
+    return this.#pointer?.start ?? this.log.startOffset;
+  }
+
+  get #pointer(): TierPointer | null {
+    return this.context.tiers?.pointerOf(this.id) ?? null;
+  }
+
+  get #remote(): reads.RemotePart | null {
+    const pointer = this.#pointer;
+    return pointer && { pointer, log: this.context.tiers!.remoteLogOf(this.id) };
   }
 
   get logEndOffset(): number {
@@ -247,7 +263,7 @@ export class Partition implements RoleHost {
    */
   read(options: reads.PartitionReadOptions): reads.PartitionRead {
     const replica = this.#readable(options);
-    const result = this.#withStorage(() => reads.readPartition(replica, options));
+    const result = this.#withStorage(() => reads.readPartition(replica, options, this.#remote));
     if (result.records.length > 0)
       this.context.metrics.bytesFetched.add(this.id.topicName, result.records.length);
     this.log.hurrySync();
@@ -286,9 +302,15 @@ export class Partition implements RoleHost {
     return leader.awaitCommitted(leader.log.end, delayedCommitMs).catch(() => {});
   }
 
-  earliestOffset(options: { currentLeaderEpoch?: number }): reads.OffsetResult {
+  earliestOffset(options: { currentLeaderEpoch?: number; isLocal?: boolean }): reads.OffsetResult {
     const leader = this.#leaderIn(options.currentLeaderEpoch);
-    return this.#withStorage(() => reads.earliestOffset(leader));
+    const isLocal = options.isLocal === true && leader.log.startOffset > this.logStartOffset;
+    return this.#withStorage(() => reads.earliestOffset(leader, isLocal ? null : this.#pointer));
+  }
+
+  latestTieredOffset(options: { currentLeaderEpoch?: number }): reads.OffsetResult {
+    this.#leaderIn(options.currentLeaderEpoch);
+    return reads.latestTieredOffset(this.#pointer);
   }
 
   offsetForTimestamp(options: {
@@ -297,18 +319,23 @@ export class Partition implements RoleHost {
     currentLeaderEpoch?: number;
   }): reads.OffsetResult {
     const leader = this.#leaderIn(options.currentLeaderEpoch);
-    return this.#withStorage(() => reads.offsetForTimestamp(leader, options));
+    return this.#withStorage(() => reads.offsetForTimestamp(leader, options, this.#remote?.log));
   }
 
   maxTimestamp(options: { isolation: reads.Isolation; currentLeaderEpoch?: number }): reads.OffsetResult {
     const leader = this.#leaderIn(options.currentLeaderEpoch);
-    return this.#withStorage(() => reads.maxTimestamp(leader, options.isolation));
+    return this.#withStorage(() => reads.maxTimestamp(leader, options.isolation, this.#remote));
   }
 
   /** OffsetForLeaderEpoch: the highest epoch <= `leaderEpoch`, and the offset where it ends. */
   endOfEpoch(options: { leaderEpoch: number; currentLeaderEpoch?: number }): EpochEnd {
     const leader = this.#leaderIn(options.currentLeaderEpoch);
-    return this.#withStorage(() => reads.endOfEpochForReader(leader.log, options.leaderEpoch));
+    return this.#withStorage(() => reads.endOfEpochForReader(leader.log, options.leaderEpoch, this.#pointer));
+  }
+
+  /** Like `LeaderRole.commitStart`. */
+  commitStart({ offset }: { offset: number }): Promise<number> | null {
+    return this.#leaderIn().commitStart(offset);
   }
 
   /** DeleteRecords; -1 deletes all committed records. Returns the log start offset. */
@@ -319,7 +346,7 @@ export class Partition implements RoleHost {
 
   /** The lowest log start offset of the in-sync replicas; -1 while one is unknown. */
   lowWatermark(): number {
-    return this.#leaderIn().lowWatermark;
+    return Math.min(this.#leaderIn().lowWatermark, this.logStartOffset);
   }
 
   /** In-sync followers that a consumer may read from, with their last positions. */
@@ -409,6 +436,10 @@ export class Partition implements RoleHost {
     }
     this.#endRole();
     const { log } = this;
+    if (!this.#continuesRemote()) {
+      this.#leadTimer = this.context.clock.after(leadAgainMs, () => this.applyImage(image, true));
+      return;
+    }
     this.#leader = new LeaderRole({ host: this, log, committed: image, highWatermark: this.#highWatermark });
     const { highWatermark } = this.#leader.state;
     const event = { ...this.id, leaderEpoch: image.leaderEpoch, end: log.end, highWatermark };
@@ -416,6 +447,28 @@ export class Partition implements RoleHost {
     this.#leader.advanceHighWatermark();
     this.abortCopiedTransactions();
     this.changed();
+  }
+
+  /** The store wins over a log that lacks its records. False until that log has restarted at their end. */
+  #continuesRemote(): boolean {
+    const { log } = this;
+    const pointer = this.#pointer;
+    const from = pointer && divergenceFromRemote(log, pointer);
+    if (pointer === null || from === null) return true;
+    try {
+      const isCommitted = from < Math.max(this.#highWatermark, log.recoveryPoint ?? 0);
+      if (from < log.end && isCommitted && !this.context.keepTail(this.id, { from, isCommitted }))
+        return false;
+      const fields = { ...this.id, logEnd: log.end, remoteEnd: pointer.end };
+      log.truncateFullyAndStartAt(pointer.end);
+      this.context.log.warn(fields, "this leader lacked tiered records, so its log continues after them");
+    } catch (error) {
+      if (error instanceof DiskFullError) return false;
+      throw error;
+    }
+    this.#highWatermark = pointer.end;
+    this.recoveredEnd = Math.min(this.recoveredEnd, pointer.end);
+    return true;
   }
 
   #follow({ leader: leaderId, leaderEpoch }: PartitionImage): void {
@@ -429,6 +482,8 @@ export class Partition implements RoleHost {
   }
 
   #endRole(errorCode: number = ErrorCode.NOT_LEADER_OR_FOLLOWER): void {
+    this.#leadTimer?.cancel();
+    this.#leadTimer = null;
     if (this.#leader === null && this.#follower === null) return;
     this.#highWatermark = this.highWatermark;
     const leader = this.#leader;

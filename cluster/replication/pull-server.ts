@@ -339,7 +339,11 @@ export class PullServer {
         bytesLeft -= part.records.length;
         if (isCatchingUp) this.#host.throttle.sent(part.records.length);
       }
-      if (part !== null && part.errorCode !== 0) {
+      if (
+        part !== null &&
+        part.errorCode !== 0 &&
+        part.errorCode !== ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE
+      ) {
         const { topicId, partition, round } = sender;
         this.#remove(topicId, partition);
         this.#endedRounds.set(topicId, partition, { topicId, partition, round });

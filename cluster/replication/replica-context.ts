@@ -10,7 +10,7 @@ import type { ProducePurgatory } from "./delayed-produces.ts";
 import type { IsrProposals } from "./isr-proposals.ts";
 import type { CatchUpThrottle } from "./pull-pacing.ts";
 import type { BrokerStatus } from "./remote-replica.ts";
-import type { PartitionConfig, ReplicationEvent, TopicIdPartition } from "./replication-deps.ts";
+import type { PartitionConfig, RemoteTiers, ReplicationEvent, TopicIdPartition } from "./replication-deps.ts";
 
 export interface ReplicaContext {
   readonly nodeId: number;
@@ -23,6 +23,7 @@ export interface ReplicaContext {
   readonly notifications: TurnNotifications;
   readonly purgatory: ProducePurgatory;
   readonly throttle: CatchUpThrottle;
+  readonly tiers?: RemoteTiers | undefined;
   brokerStatus(nodeId: number): BrokerStatus;
   /** Like `ReplicaLogs.keepTail`. */
   keepTail(id: TopicIdPartition, tail: Tail): boolean;

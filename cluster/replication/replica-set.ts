@@ -95,6 +95,7 @@ export class ReplicaSet implements PartitionOwner {
       notifications: new TurnNotifications(clock),
       purgatory: new ProducePurgatory(clock),
       throttle,
+      tiers: options.tiers,
       brokerStatus,
       keepTail: (id, tail) => options.logs.keepTail(id, tail),
       hasRestartedMeanwhile: (id) =>

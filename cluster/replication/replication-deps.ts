@@ -7,6 +7,8 @@ import type { TopicMirror } from "../../proto/mirror.ts";
 import type { AlterPartitionRequest, AlterPartitionResponse, PeerCaller } from "../../proto/peer/peer-api.ts";
 import type { Tail } from "../log/kept-tails.ts";
 import type { ReplicaLog } from "../log/replica-log.ts";
+import type { TierPointer } from "../metadata/tiers.ts";
+import type { RemoteLog } from "./remote-log.ts";
 
 export interface TopicIdPartition {
   readonly topicId: Uuid;
@@ -127,6 +129,13 @@ export type ReplicationEvent = TopicIdPartition & { readonly leaderEpoch: number
     | { readonly kind: "replica-offline"; readonly reason: string }
   );
 
+export interface RemoteTiers {
+  /** The committed pointer; null if the partition has none. */
+  pointerOf(id: TopicIdPartition): TierPointer | null;
+  /** Null unless the topic is tiered, and this broker leads the partition. */
+  remoteLogOf(id: TopicIdPartition): RemoteLog | null;
+}
+
 export interface ReplicaSetOptions {
   readonly nodeId: number;
   /** Identifies this process. No replica takes a role until the image contains its registration. */
@@ -143,6 +152,7 @@ export interface ReplicaSetOptions {
   /** While the intake is closed, this broker acknowledges nothing to its leaders, so they stop sending. */
   readonly intake?: RecordIntake;
   readonly memory?: MemoryBudget;
+  readonly tiers?: RemoteTiers;
   /**
    * The connection to another broker. Its owner keeps it; replication opens and closes only streams on it.
    */

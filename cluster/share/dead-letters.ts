@@ -1,5 +1,6 @@
 // shell: writes dead letters for the failed records of a share-partition (KIP-1191). A record is archived
 // only after its letter is committed, so a failover in between writes the letter again, with equal headers.
+import { waitForChange } from "../../base/with-timeout.ts";
 import { buildBatch, type RecordToWrite } from "../../proto/batch/build.ts";
 import { batch } from "../../proto/batch/header.ts";
 import { checkBatch, plainRecords } from "../../proto/batch/read.ts";
@@ -9,10 +10,12 @@ import { BrokerError, ProtocolError } from "../../proto/errors.ts";
 import { deadLetterHeaders } from "../../proto/share.ts";
 import { deadLetterTopicProblem } from "../metadata/group-configs.ts";
 import { findTopic } from "../metadata/image.ts";
+import { NotLoadedError } from "../replication/remote-log.ts";
 import type { ShareContext, SharedReplica } from "./deps.ts";
 import { type Range, rangeState } from "./window.ts";
 
 const lettersMax = 200;
+const downloadWaitMs = 10_000;
 const batchBytesTarget = 256 * 1024;
 const contentErrors = ["MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE", "INVALID_RECORD", "CORRUPT_MESSAGE"];
 const ownHeaders: ReadonlySet<string> = new Set(Object.values(deadLetterHeaders));
@@ -31,7 +34,10 @@ interface Letter extends Range {
   readonly original: Original | string;
 }
 
-/** Writes one batch for the first of the `failed` records, and returns those. Rejects with BrokerError. */
+/**
+ * Writes one batch for the first of the `failed` records, and returns those. There are none if they first had
+ * to be loaded from tiered storage. Rejects with BrokerError.
+ */
 export async function writeDeadLetters(
   context: ShareContext,
   job: DeadLetterJob,
@@ -43,7 +49,13 @@ export async function writeDeadLetters(
   const led = partitions.filter(({ leader }) => leader >= 0);
   const partition = led[job.replica.id.partition % led.length]?.partition ?? 0;
   let letters = firstLetters(failed);
-  if (job.copiesRecord) letters = withOriginals(context, job.replica, letters);
+  try {
+    if (job.copiesRecord) letters = withOriginals(context, job.replica, letters);
+  } catch (error) {
+    const isLoading = error instanceof NotLoadedError && !error.hasFailed;
+    if (!isLoading || !(await waitForChange(context.clock, downloadWaitMs, [error]))) throw error;
+    return [];
+  }
   for (;;) {
     const records = letters.map((letter) => recordOf(job, letter, context.clock.wallMs()));
     try {

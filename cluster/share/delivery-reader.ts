@@ -15,7 +15,10 @@ const readBytesMin = 1_024;
 /** Slicing a smaller batch costs more than sending it. */
 const slicedBytesMin = 1_024;
 
-export type DeliveryRead = Pick<PartitionReadOptions, "maxBytes" | "minOneBatch" | "room" | "onCold">;
+export type DeliveryRead = Pick<
+  PartitionReadOptions,
+  "maxBytes" | "minOneBatch" | "room" | "onCold" | "onRemote"
+>;
 
 interface ReaderDeps {
   readonly codecs: Codecs;
@@ -43,7 +46,7 @@ export class DeliveryReader {
   read(
     selection: Selection,
     { end, isolation }: { readonly end: number; readonly isolation: PartitionReadOptions["isolation"] },
-    { maxBytes, minOneBatch, room, onCold }: DeliveryRead,
+    { maxBytes, minOneBatch, room, onCold, onRemote }: DeliveryRead,
   ): Uint8Array {
     if (isolation !== this.#isolation) this.dropCache();
     this.#isolation = isolation;
@@ -65,6 +68,7 @@ export class DeliveryReader {
         offset,
         isolation,
         onCold,
+        onRemote,
         maxBytes: Math.min(bytesLeft, expected),
         minOneBatch: true,
       };

@@ -15,6 +15,7 @@ import {
   shareGroupSettings,
 } from "../metadata/group-configs.ts";
 import type { Isolation } from "../replication/partition-reads.ts";
+import { NotLoadedError } from "../replication/remote-log.ts";
 import { writeDeadLetters } from "./dead-letters.ts";
 import { type DeliveryRead, DeliveryReader } from "./delivery-reader.ts";
 import type { ShareContext, SharedReplica } from "./deps.ts";
@@ -82,6 +83,8 @@ export class SharePartition implements Synced {
   /** Nothing is delivered before this version is stored, or a new leader could choose a later start. */
   #initialVersion = 0;
   #loadError: BrokerError | null = null;
+  /** A lookup by time in tiered storage takes several attempts, which must all ask for the same time. */
+  #firstLoadMs: number | null = null;
   #endError: BrokerError | null = null;
   #waiters: { readonly version: number; readonly settle: (error: BrokerError | null) => void }[] = [];
   #isArchiving = false;
@@ -386,6 +389,10 @@ export class SharePartition implements Synced {
         : null;
       this.#window = new DeliveryWindow({ ...state, end }, { validEnd, reservation });
     } catch (error) {
+      if (error instanceof NotLoadedError && !error.hasFailed) {
+        error.watch(() => this.#sync.request(this));
+        return null;
+      }
       if (error instanceof BrokerError) return error;
       throw error;
     }
@@ -417,7 +424,8 @@ export class SharePartition implements Synced {
     const isolation = this.#isolation;
     if (offsetReset === "earliest") return this.replica.logStartOffset;
     if (offsetReset !== "latest") {
-      const timestamp = Math.max(0, this.#context.clock.wallMs() - offsetReset.durationMs);
+      this.#firstLoadMs ??= this.#context.clock.wallMs();
+      const timestamp = Math.max(0, this.#firstLoadMs - offsetReset.durationMs);
       const { offset } = this.replica.offsetForTimestamp({ timestamp, isolation });
       if (offset >= 0) return offset;
     }

@@ -56,6 +56,8 @@ export type ClientPartition = Pick<
   | "latestOffset"
   | "commitDelayed"
   | "earliestOffset"
+  | "latestTieredOffset"
+  | "commitStart"
   | "offsetForTimestamp"
   | "maxTimestamp"
   | "endOfEpoch"

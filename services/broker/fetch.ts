@@ -11,6 +11,7 @@ import { waitForChange } from "../../base/with-timeout.ts";
 import type { MetadataImage, PartitionImage, TopicImage } from "../../cluster/metadata/image.ts";
 import { findTopic } from "../../cluster/metadata/image.ts";
 import { endOfBatches, selectReadReplica } from "../../cluster/replication/partition-reads.ts";
+import type { NotLoadedError } from "../../cluster/replication/remote-log.ts";
 import { batch } from "../../proto/batch/header.ts";
 import type { RequestContext, Rights } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
@@ -33,6 +34,8 @@ import { ResponseSpace } from "./response-space.ts";
 type FetchResponse = ResponseOf<"Fetch">;
 
 const sessionIdleMsMax = 600_000;
+/** How long a fetch without records waits for tiered storage, even if its client asked for less. */
+const remoteWaitMs = 2_000;
 
 export class FetchHandler {
   readonly #deps: BrokerDeps;
@@ -75,9 +78,10 @@ export class FetchHandler {
       } finally {
         room.endTurn();
       }
-      const { isEnough, lacksMemory, loading, replicas } = fetched;
+      const { isEnough, lacksMemory, loading, downloads, replicas } = fetched;
       if (context.signal.cancelled || (!lacksMemory && (isEnough || options.unconfirmed))) break;
-      const leftMs = this.#waiting < limits.waitingFetchesMax ? deadlineMs - clock.monotonicMs() : 0;
+      const untilMs = fetched.awaitsDownload ? Math.max(deadlineMs, startedMs + remoteWaitMs) : deadlineMs;
+      const leftMs = this.#waiting < limits.waitingFetchesMax ? untilMs - clock.monotonicMs() : 0;
       if (!lacksMemory && loading.length === 0 && leftMs <= 0 && !this.#deps.hasLostController()) break;
       // A waiting fetch holds no records.
       room.clear();
@@ -88,7 +92,7 @@ export class FetchHandler {
       } else if (lacksMemory) await room.awaitTurn(context.signal);
       else if (leftMs > 0) {
         const sources = request.isolationLevel === 1 ? replicas.map(stableOffsetOf) : replicas;
-        await this.#waitForChange(sources, leftMs, context);
+        await this.#waitForChange([...sources, ...downloads], leftMs, context);
         options.skipsUncached = true;
       } else {
         options.unconfirmed = await this.#unconfirmedLeaders(replicas);
@@ -180,6 +184,10 @@ interface FetchedPartitions {
   readonly hints: LeaderHints;
   /** Loads of records from the disk into memory. Until they end, their partitions seem to have no records. */
   readonly loading: readonly Promise<void>[];
+  /** Loads from tiered storage, which outlive the request. No partition waits for those of another. */
+  readonly downloads: readonly NotLoadedError[];
+  /** One of those is in progress, and there are no records yet. */
+  readonly awaitsDownload: boolean;
   /** The partitions whose reader is behind, or was until this read. */
   readonly progress: PartitionProgress[];
 }
@@ -214,17 +222,27 @@ function readPartitions(
 ): FetchedPartitions {
   const reader = new Reader(deps, request, context, options);
   const responses = reader.readAll();
-  const { replicas, hints, loading, progress } = reader;
+  const { replicas, hints, loading, progress, downloads, awaitsDownload } = reader;
+  // As with the disk, a response without records or errors would suggest that none exist.
+  if (awaitsDownload)
+    for (const result of reader.downloading)
+      Object.assign(
+        result,
+        errorResult(result.partitionIndex, ErrorCode.REPLICA_NOT_AVAILABLE, noLeaderHint),
+      );
   const lacksMemory = reader.lacksMemory || !options.room.mayKeep();
   // A request without partitions has nothing to wait for.
   const isEnough = (reader.isEnough && !reader.looksLikeGap) || replicas.length === 0;
-  return { responses, isEnough, lacksMemory, replicas, hints, loading, progress };
+  return { responses, isEnough, lacksMemory, replicas, hints, loading, downloads, awaitsDownload, progress };
 }
 
 class Reader {
   readonly replicas: ClientPartition[] = [];
   readonly hints: LeaderHints;
   readonly loading: Promise<void>[] = [];
+  readonly downloads: NotLoadedError[] = [];
+  /** The results of the partitions whose download is in progress. */
+  readonly downloading: PartitionResult[] = [];
   readonly progress: PartitionProgress[] = [];
   readonly #deps: BrokerDeps;
   readonly #request: FetchRequest;
@@ -280,7 +298,11 @@ class Reader {
 
   /** Records are still loading, but a response with neither records nor errors suggests that none exist. */
   get looksLikeGap(): boolean {
-    return this.loading.length > 0 && this.#bytes === 0 && !this.#mustRespond;
+    return this.loading.length + this.downloads.length > 0 && this.#bytes === 0 && !this.#mustRespond;
+  }
+
+  get awaitsDownload(): boolean {
+    return this.downloading.length > 0 && this.#bytes === 0;
   }
 
   readAll(): TopicResult[] {
@@ -356,7 +378,12 @@ class Reader {
     if (partition === undefined) return this.#failed(requested, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION);
     try {
       const replica = requireReplica(this.#deps, partition);
+      const before = this.downloads.length;
       const result = this.#read(replica, requested);
+      const download = this.downloads[before];
+      // The error does not end the wait, or the client would ask again at once.
+      if (download?.hasFailed) return errorResult(requested.partition, download.code, noLeaderHint);
+      if (download !== undefined) this.downloading.push(result);
       if (result.records?.length || !this.#options.unconfirmed?.has(replica)) return result;
       throw new BrokerError(
         "NOT_LEADER_OR_FOLLOWER",
@@ -379,7 +406,7 @@ class Reader {
       preferred === null ? Math.max(0, Math.min(requested.partitionMaxBytes, this.#bytesLeft)) : 0;
     const { room, readAhead, skipsUncached } = this.#options;
     const expected = readAhead.expected(replica, requested.fetchOffset);
-    const loadingBefore = this.loading.length;
+    const loadingBefore = this.loading.length + this.downloads.length;
     const result = replica.read({
       offset: requested.fetchOffset,
       maxBytes,
@@ -393,8 +420,9 @@ class Reader {
       room,
       ahead: expected?.batches,
       onCold: skipsUncached ? (loading) => void this.loading.push(loading) : undefined,
+      onRemote: (error) => void this.downloads.push(error),
     });
-    const isUncached = this.loading.length > loadingBefore;
+    const isUncached = this.loading.length + this.downloads.length > loadingBefore;
     this.replicas.push(replica);
     const { records, diverging } = result;
     const bytes = holdsRecords(records) ? records.length : 0;

@@ -6,6 +6,7 @@
 
 import { waitForChange } from "../../base/with-timeout.ts";
 import { isRegistryTopic, registryOwnsTopic } from "../../cluster/metadata/schema-registry.ts";
+import { NotLoadedError } from "../../cluster/replication/remote-log.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../proto/kafka/apis.ts";
@@ -32,7 +33,15 @@ interface UnconfirmedEnd {
   readonly requested: RequestedOffset;
 }
 
-type Lookup = ListedOffset | UnconfirmedEnd;
+/** A lookup that waits for tiered storage. */
+interface RemoteLookup {
+  readonly finished: Promise<ListedOffset | UnconfirmedEnd>;
+}
+
+type Lookup = ListedOffset | UnconfirmedEnd | RemoteLookup;
+
+/** Less than clients wait for a response. The download continues, so a retry gets further. */
+const remoteWaitMs = 10_000;
 
 /** Timestamps that stand for an offset instead of a time. */
 const latest = -1;
@@ -57,13 +66,15 @@ export async function handleListOffsets(
 ): Promise<ResponseOf<"ListOffsets">> {
   const isolation = request.isolationLevel === 1 ? "readCommitted" : "readUncommitted";
   const wanted = distinctPartitions(request);
-  const lookups = await mapInTurns(turns, wanted, ({ name, requested, isRepeated }) =>
+  const started = await mapInTurns(turns, wanted, ({ name, requested, isRepeated }) =>
     // As in Kafka, a partition that is named twice gets one error: the client could not tell two results
     // apart.
     isRepeated
       ? refusedOffset(requested.partitionIndex, ErrorCode.INVALID_REQUEST)
       : listOffset(deps, { name, isolation, requested, apiVersion }),
   );
+  const lookups: (ListedOffset | UnconfirmedEnd)[] = [];
+  for (const lookup of started) lookups.push("finished" in lookup ? await lookup.finished : lookup);
   const ends = lookups.filter((lookup) => "replica" in lookup);
   const delayed = ends.flatMap(({ replica }) => replica.commitDelayed() ?? []);
   if (delayed.length > 0) await Promise.all(delayed);
@@ -105,13 +116,10 @@ function refusedOffset(partitionIndex: number, errorCode: number): ListedOffset 
 
 function listOffset(
   deps: BrokerDeps,
-  {
-    name,
-    isolation,
-    requested,
-    apiVersion,
-  }: { name: string; isolation: Isolation; requested: RequestedOffset; apiVersion: number },
+  query: { name: string; isolation: Isolation; requested: RequestedOffset; apiVersion: number },
+  deadlineMs: number = deps.clock.monotonicMs() + remoteWaitMs,
 ): Lookup {
+  const { name, isolation, requested, apiVersion } = query;
   const { partitionIndex, timestamp } = requested;
   try {
     if (timestamp < 0 && apiVersion < (sinceVersion[timestamp] ?? Number.POSITIVE_INFINITY)) {
@@ -127,7 +135,11 @@ function listOffset(
     if (timestamp === latest || timestamp === maxTimestamp || isAfterEnd) return { replica, requested };
     return { partitionIndex, errorCode: ErrorCode.NONE, oldStyleOffsets: [], ...found };
   } catch (error) {
-    return refusedOffset(partitionIndex, expectedError(error).code);
+    const leftMs = deadlineMs - deps.clock.monotonicMs();
+    if (!(error instanceof NotLoadedError) || error.hasFailed || leftMs <= 0)
+      return refusedOffset(partitionIndex, expectedError(error).code);
+    const again = waitForChange(deps.clock, leftMs, [error]).then(() => listOffset(deps, query, deadlineMs));
+    return { finished: again.then((next) => ("finished" in next ? next.finished : next)) };
   }
 }
 
@@ -150,14 +162,13 @@ function lookUpOffset(
     case latest:
       return replica.latestOffset({ isolation, currentLeaderEpoch });
     case earliest:
-    case earliestLocal:
       return replica.earliestOffset({ currentLeaderEpoch });
+    case earliestLocal:
+      return replica.earliestOffset({ currentLeaderEpoch, isLocal: true });
     case maxTimestamp:
       return replica.maxTimestamp({ isolation, currentLeaderEpoch });
     case latestTiered:
-      // There is no tiered storage. The call checks the leader and its epoch.
-      replica.earliestOffset({ currentLeaderEpoch });
-      return { offset: -1, timestamp: -1, leaderEpoch: -1 };
+      return replica.latestTieredOffset({ currentLeaderEpoch });
     default:
       return replica.offsetForTimestamp({ timestamp, isolation, currentLeaderEpoch });
   }
@@ -221,7 +232,8 @@ async function deleteRecords(
   deps: BrokerDeps,
   request: { name: string; partitionIndex: number; offset: number; timeoutMs: number },
 ): Promise<DeletedRecords> {
-  const { name, partitionIndex, offset, timeoutMs } = request;
+  const { name, partitionIndex, timeoutMs } = request;
+  let { offset } = request;
   try {
     requireStarted(deps);
     const topic = requireTopicByName(deps.metadata.image, name);
@@ -237,6 +249,8 @@ async function deleteRecords(
     if (offset < -1) throw new BrokerError("OFFSET_OUT_OF_RANGE", `delete records before ${offset}`);
     const delayed = replica.commitDelayed();
     if (delayed !== null) await delayed;
+    const committed = replica.commitStart({ offset });
+    if (committed !== null) offset = await committed;
     const start = replica.deleteRecordsBefore({ offset });
     const expectedStart = offset === -1 ? start : offset;
     const isDeleted = (): boolean => replica.lowWatermark() >= expectedStart;

@@ -59,7 +59,8 @@ async function append(deps: BrokerDeps, write: Write, timeoutMs: number): Promis
     const { logEndOffset } = replica;
     if (!isProbe) {
       await replica.awaitCommitted({ end: logEndOffset, leaderEpoch, timeoutMs });
-      replica.asMirror((mirror) => mirror.followStart(write.logStartOffset));
+      const committed = replica.asMirror((mirror) => mirror.followStart(write.logStartOffset));
+      if (committed !== null) await committed;
     }
     const { logStartOffset, lastStableOffset, highWatermark } = replica;
     const state = replica.config.mirror?.state ?? "";

@@ -28,7 +28,9 @@ import {
   schemasReplicationFactor,
   schemasTopic,
 } from "../../cluster/metadata/schema-registry.ts";
+import { isTiered, tieringConfigs } from "../../cluster/metadata/tiers.ts";
 import type { PartitionConfig } from "../../cluster/replication/replication-deps.ts";
+import type { TieringSettings, TierSettings } from "../../cluster/tiering/deps.ts";
 import { generationOf } from "../../proto/peer/generations.ts";
 import type { TopicCompression } from "../compression/recompress.ts";
 import { rackAwareSelector } from "./broker-settings.ts";
@@ -40,6 +42,7 @@ import {
   groupSettingProblem,
   whyNotForGroups,
 } from "./share-settings.ts";
+import { tieredSegmentBytes } from "./tiering-settings.ts";
 import {
   convertSynonym,
   formerNames,
@@ -62,6 +65,7 @@ const allBrokersOnly = [
   "ottla.broker.replace.after.ms",
   slowThresholdConfig,
   "ottla.authorizer.mode",
+  tieringConfigs.mayDelete,
 ];
 const perBroker = [
   ...topicDefaultSettings.map(({ name }) => name).filter((name) => !allBrokersOnly.includes(name)),
@@ -69,6 +73,9 @@ const perBroker = [
   "log.cleaner.backoff.ms",
   "log.cleaner.dedupe.buffer.size",
   "log.cleaner.io.max.bytes.per.second",
+  "ottla.remote.upload.interval.ms",
+  "remote.log.manager.copy.max.bytes.per.second",
+  "remote.log.manager.fetch.max.bytes.per.second",
   "leader.replication.throttled.rate",
   "follower.replication.throttled.rate",
   // kafka-reassign-partitions sets it, with the two above, and removes it when the partitions have moved.
@@ -230,9 +237,36 @@ export class TopicConfigs {
     };
   }
 
+  tier(topicName: string): TierSettings {
+    // A total limit removes local records too, so "as that one" needs no limit of its own.
+    const local = (limit: "ms" | "bytes"): number =>
+      Math.max(-1, this.value(topicName, `local.retention.${limit}`));
+    const isCopyDisabled = this.value(topicName, "remote.log.copy.disable");
+    return {
+      isUploading: this.value(topicName, tieringConfigs.enable) && !isCopyDisabled,
+      local: { retentionMs: local("ms"), retentionBytes: local("bytes") },
+      deleteDelayMs: this.value(topicName, "file.delete.delay.ms"),
+    };
+  }
+
+  tiering(): TieringSettings {
+    const read = (name: string): string => dynamicText(this.#config, this.#image(), name)!;
+    const isOff = (text?: string | null): boolean => text?.trim().toLowerCase() === "false";
+    const { mayDelete } = tieringConfigs;
+    return {
+      uploadIntervalMs: Number(read("ottla.remote.upload.interval.ms")),
+      uploadBytesPerSecond: Number(read("remote.log.manager.copy.max.bytes.per.second")),
+      downloadBytesPerSecond: Number(read("remote.log.manager.fetch.max.bytes.per.second")),
+      // A rehearsal sets it in its configuration, and the metadata that it has copied must not undo that.
+      mayDelete: !isOff(read(mayDelete)) && this.#config.values.need(mayDelete),
+    };
+  }
+
   /** Null when the topic is not compacted. */
   compaction(topicName: string): CompactionPolicy | null {
     if (!this.value(topicName, "cleanup.policy").includes("compact")) return null;
+    // A changed default of the brokers can reach a tiered topic, whose tiers must keep the same bytes.
+    if (isTiered(this.#image(), topicName)) return null;
     return {
       minDirtyRatio: this.value(topicName, "min.cleanable.dirty.ratio"),
       minLagMs: this.value(topicName, "min.compaction.lag.ms"),
@@ -288,7 +322,7 @@ export class TopicConfigs {
     if (
       own?.has(name) ||
       own?.has(formerNames[name] ?? name) ||
-      (isInternalTopic(topicName) && name in internalDefaults)
+      this.#specialDefault(topicName, name) !== undefined
     )
       return this.#parsed(topicName, name);
     if (this.#inheritedOf !== configs) {
@@ -300,6 +334,13 @@ export class TopicConfigs {
     const value = this.#parsed(topicName, name);
     this.#inherited.set(name, value);
     return value;
+  }
+
+  #specialDefault(topicName: string, name: string): string | undefined {
+    if (isInternalTopic(topicName)) return internalDefaults[name];
+    return name === "segment.bytes" && isTiered(this.#image(), topicName)
+      ? `${tieredSegmentBytes}`
+      : undefined;
   }
 
   #parsed<Name extends TopicSettingName>(topicName: string, name: Name): TopicValueOf<Name> {
@@ -327,10 +368,7 @@ export class TopicConfigs {
       add(configs.get(`broker:${nodeId}`)?.get(setting), configSource.dynamicBroker);
       add(configs.get("broker:")?.get(setting), configSource.dynamicDefaultBroker);
       if (entry?.source !== "default") add(entry?.text, configSource.staticBroker);
-      add(
-        (isInternalTopic(topicName) ? internalDefaults[name] : null) ?? entry?.definition.defaultText,
-        configSource.default,
-      );
+      add(this.#specialDefault(topicName, name) ?? entry?.definition.defaultText, configSource.default);
     }
     const own = topicSettings.get(name)?.defaultText ?? null;
     if (own !== null && topicSynonyms[name]?.[name] === undefined)

@@ -4,8 +4,8 @@ import { newlyIgnoredSettings } from "./ignored-settings.ts";
 import { topicSettingWithoutEffect } from "./topic-settings.ts";
 
 it.each([
-  ["remote.storage.enable", "true", true],
-  ["remote.storage.enable", " False", false],
+  ["preallocate", "true", true],
+  ["preallocate", " False", false],
   ["segment.jitter.ms", "5", true],
   ["segment.jitter.ms", "0", false],
   ["message.format.version", "2.8-IV1", true],
@@ -18,8 +18,8 @@ it.each([
 });
 
 it("the log gets one warning for each setting with new values, and none for a reassignment", () => {
-  const tiered = () => new Map([["remote.storage.enable", "true"]]);
-  const after = new Map(["topic:a", "topic:b", "topic:c"].map((key) => [key, tiered()]));
+  const flushing = () => new Map([["flush.ms", "1"]]);
+  const after = new Map(["topic:a", "topic:b", "topic:c"].map((key) => [key, flushing()]));
   after.set(
     "broker:",
     new Map([
@@ -27,8 +27,8 @@ it("the log gets one warning for each setting with new values, and none for a re
       ["follower.replication.throttled.rate", "5"],
     ]),
   );
-  expect([...newlyIgnoredSettings(new Map([["topic:a", tiered()]]), after)]).toEqual([
-    [expect.stringContaining("remote.storage.enable has no effect"), ["topic:b", "topic:c"]],
+  expect([...newlyIgnoredSettings(new Map([["topic:a", flushing()]]), after)]).toEqual([
+    [expect.stringContaining("flush.ms has no effect"), ["topic:b", "topic:c"]],
     [expect.stringContaining("log.preallocate has no effect"), ["broker:"]],
   ]);
 });

@@ -14,7 +14,6 @@ import {
 /** Explains that a security setting of Kafka has no effect, and what to do instead. */
 const unprotected = "It protects nothing; docs/reference/config.md lists the security settings.";
 
-const later = "Ottla does not have this feature yet.";
 const ours = "Ottla works differently and does not need it.";
 
 export const kafkaSettings = [
@@ -73,7 +72,7 @@ export const kafkaSettings = [
     "Transactional writes are always verified.",
   ),
 
-  none("remote.log.storage.system.enable", boolean, "false", later),
+  none("remote.log.storage.system.enable", boolean, "false", "ottla.remote.url enables tiered storage."),
   none("log.message.downconversion.enable", boolean, "true", ours),
   none("log.flush.scheduler.interval.ms", long(0), longMaxText, "See ottla.flush.policy."),
   none("log.flush.offset.checkpoint.interval.ms", int(0), "60000", "See ottla.flush.policy."),

@@ -17,9 +17,9 @@ import {
   whyWithoutEffect,
   withoutEffect,
 } from "./setting-types.ts";
+import { localRetentionDefaults, topicTieringSettings } from "./tiering-settings.ts";
 
 const throttle = "Every replica that is not in sync is throttled: see leader.replication.throttled.rate.";
-const later = "Ottla does not have this feature yet.";
 const jitter = "Segments roll without jitter.";
 const preallocation = "Segment files grow as they are written.";
 const flush = "See ottla.flush.policy.";
@@ -95,7 +95,12 @@ const topicSettingList = [
     null,
     "The partition size above which old segments are deleted. -1 means no limit.",
   ),
-  setting("segment.bytes", int(14), null, "The maximum size of a segment, in bytes."),
+  setting(
+    "segment.bytes",
+    int(14),
+    null,
+    "The maximum size of a segment, in bytes. Unless it is set, tiered topics use 128 MiB.",
+  ),
   setting("segment.ms", long(1), null, "The age at which a new segment is started, in ms."),
   withoutEffect("segment.jitter.ms", long(0), null, jitter),
   setting(
@@ -204,11 +209,7 @@ const topicSettingList = [
   ),
   withoutEffect("leader.replication.throttled.replicas", list, "", throttle),
   withoutEffect("follower.replication.throttled.replicas", list, "", throttle),
-  withoutEffect("remote.storage.enable", boolean, "false", later),
-  withoutEffect("remote.log.copy.disable", boolean, "false", later),
-  withoutEffect("remote.log.delete.on.disable", boolean, "false", later),
-  withoutEffect("local.retention.ms", long(-2), "-2", later),
-  withoutEffect("local.retention.bytes", long(-2), "-2", later),
+  ...topicTieringSettings,
   ...kafka3Settings,
 ] as const;
 
@@ -274,6 +275,7 @@ export const topicDefaultSettings = [
     "-1",
     "The partition size above which old segments are deleted. -1 means no limit.",
   ),
+  ...localRetentionDefaults,
   setting("log.segment.bytes", int(14), "1073741824", "The maximum size of a segment."),
   setting(
     "log.roll.ms",
@@ -362,6 +364,8 @@ export const topicSynonyms: Readonly<Record<string, Readonly<Record<string, numb
     "log.retention.hours": 3_600_000,
   },
   "retention.bytes": { "log.retention.bytes": 1 },
+  "local.retention.ms": { "log.local.retention.ms": 1 },
+  "local.retention.bytes": { "log.local.retention.bytes": 1 },
   "segment.bytes": { "log.segment.bytes": 1 },
   "segment.ms": { "log.roll.ms": 1, "log.roll.hours": 3_600_000 },
   "segment.jitter.ms": { "log.roll.jitter.ms": 1, "log.roll.jitter.hours": 3_600_000 },

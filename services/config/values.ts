@@ -14,6 +14,7 @@ import { quotaSettings } from "./quota-settings.ts";
 import { schemaSettings } from "./schema-settings.ts";
 import { type ConfigDefinition, ConfigError, plainText } from "./setting-types.ts";
 import { shareNumberSettings, shareSettings } from "./share-settings.ts";
+import { tieringSettings } from "./tiering-settings.ts";
 import { tlsSettings } from "./tls-settings.ts";
 import { topicDefaultSettings } from "./topic-settings.ts";
 import { transactionSettings } from "./transaction-settings.ts";
@@ -24,6 +25,7 @@ const tables = [
   httpSettings,
   schemaSettings,
   topicDefaultSettings,
+  tieringSettings,
   groupSettings,
   shareSettings,
   transactionSettings,

@@ -6,7 +6,7 @@ import { sleep } from "../../base/with-timeout.ts";
 import type { GroupCoordinator } from "../../cluster/coordinator/group-coordinator.ts";
 import { coordinatorPartition } from "../../cluster/coordinator/shard/coordinator-topic.ts";
 import { unknown } from "../../cluster/coordinator/share/states.ts";
-import type { RetentionLimits } from "../../cluster/log/replica-log.ts";
+import type { RetainedSegment, RetentionLimits } from "../../cluster/log/replica-log.ts";
 import { retentionUsed } from "../../cluster/log/retention.ts";
 import { findTopic } from "../../cluster/metadata/image.ts";
 import { offsetsTopic } from "../../cluster/metadata/internal-topics.ts";
@@ -35,6 +35,8 @@ interface BrokerSharesOptions extends Omit<ShareDeps, "sync" | "appendDeadLetter
   connect(nodeId: number): ShareCalls;
   partitionLags: peer.PeerApi["partitionLags"];
   retention(topicName: string): RetentionLimits & { readonly deletes: boolean };
+  /** Takes the place of the log's segments if the partition is tiered. */
+  segmentsAround?(replica: Partition, offset: number): readonly RetainedSegment[] | undefined;
 }
 
 export interface GroupState {
@@ -160,9 +162,8 @@ export class BrokerShares implements ShareCalls {
     if (!replica?.isLeader || start < 0) return 0;
     const { deletes, ...limits } = this.#options.retention(replica.id.topicName);
     const nowMs = this.#options.clock.wallMs();
-    return deletes
-      ? Math.round(100 * retentionUsed(replica.log.segments ?? [], limits, { offset, nowMs }))
-      : 0;
+    const segments = this.#options.segmentsAround?.(replica, offset) ?? replica.log.segments ?? [];
+    return deletes ? Math.round(100 * retentionUsed(segments, limits, { offset, nowMs })) : 0;
   }
 
   async appendDeadLetters({

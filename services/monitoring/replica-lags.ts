@@ -101,7 +101,8 @@ export class ReplicaLags {
   #nextToRead(replica: Partition, offset: number): number | null {
     if (this.#waitedMs(replica, offset) === 0 || this.#serving(replica.id) !== replica) return null;
     const { next, isDone } = this.#searchOf(replica, offset);
-    return isDone || next >= replica.lastStableOffset ? null : next;
+    // An offset in tiered storage counts as a record: monitoring never waits for the store.
+    return isDone || next >= replica.lastStableOffset || next < replica.log.startOffset ? null : next;
   }
 
   async #searchLogs({ partitions }: PartitionLagsRequest): Promise<void> {

@@ -1,5 +1,8 @@
 // test: whole brokers on simulated disks and in virtual time, for tests that script one fault.
+import type { Env } from "../../base/ports/env.ts";
+import type { ObjectStore } from "../../base/ports/object-store.ts";
 import { uuidFromBytes } from "../../base/uuid.ts";
+import { VirtualBucket } from "../../base/virtual/object-store.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../base/virtual/world.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
@@ -14,6 +17,8 @@ export class VirtualBrokers {
   readonly nodes: readonly SimNode[];
   readonly bootstrap: string;
   readonly admin: AdminClient;
+  /** By ottla.remote.url. A test can put another bucket in its place while the brokers run. */
+  readonly buckets = new Map<string, VirtualBucket>();
 
   /**
    * The first three brokers are the voters. Settings may differ by node; null removes one. With `onlyIds`,
@@ -70,6 +75,7 @@ export class VirtualBrokers {
         config: resolveConfig({ environment: {}, overrides }),
         directoryId: newId(),
         tap: () => {},
+        openStore: (node, env) => this.#storeAt(node.config.values.need("ottla.remote.url"), env),
         onNodeFailure: ({ error }) => {
           throw error;
         },
@@ -78,6 +84,19 @@ export class VirtualBrokers {
     const brokers = this.nodes.filter(({ config }) => config.isBroker);
     this.bootstrap = brokers.map(({ id }) => `${prefix}${id}:${kafkaPort}`).join(",");
     this.admin = new AdminClient(this.env, { bootstrap: this.bootstrap });
+  }
+
+  #storeAt(url: string, env: Env): ObjectStore {
+    if (!this.buckets.has(url)) this.buckets.set(url, new VirtualBucket(this.world, url));
+    const store = (): ObjectStore => this.buckets.get(url)!.connect(env);
+    return {
+      ...store(),
+      put: (...args) => store().put(...args),
+      get: (...args) => store().get(...args),
+      getRange: (...args) => store().getRange(...args),
+      list: (...args) => store().list(...args),
+      delete: (...args) => store().delete(...args),
+    };
   }
 
   node(id: number): SimNode {

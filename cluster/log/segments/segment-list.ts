@@ -6,7 +6,8 @@ import type { Codecs } from "../../../base/ports/codecs.ts";
 import { batch, batchHeaderBytes } from "../../../proto/batch/header.ts";
 import { readTimestamps } from "../../../proto/batch/read.ts";
 import { OpenTransactions } from "../open-transactions.ts";
-import type { ReadRange, TimestampHit } from "../replica-log.ts";
+import type { ReadRange, RetentionLimits, TimestampHit } from "../replica-log.ts";
+import { expiredSegments, isTooOld } from "../retention.ts";
 import type { Segment } from "./segment.ts";
 import type { AbortedRange, TransactionIndex } from "./transaction-index.ts";
 
@@ -69,6 +70,35 @@ export function truncateSegments(
   const position = segment.positionOf(offset);
   segment.truncate(position, segment.endBefore(position));
   return segment;
+}
+
+/** The size of the batches from the one that holds `offset` on. */
+export function bytesFrom(segments: readonly Segment[], offset: number): number {
+  const later = segments.slice(numberHolding(segments, offset));
+  const skipped = later[0]!.baseOffset < offset ? later[0]!.positionOf(offset) : 0;
+  return later.reduce((sum, { size }) => sum + size, -skipped);
+}
+
+interface RetainingLog {
+  readonly segments: readonly Segment[];
+  readonly folder: { reportRetention(segments: readonly Segment[], by: "time" | "size"): void };
+  tryRoll(): boolean;
+}
+
+/** Implements the method of ReplicaLog. The result may lie below the log start offset. */
+export function startAfterRetention(
+  log: RetainingLog,
+  limits: RetentionLimits,
+  { upTo, nowMs, isStuck }: { upTo: number; nowMs: number; isStuck: boolean },
+): number {
+  const { byTime, bySize } = expiredSegments(log.segments, limits, { upTo, nowMs });
+  const isAll = byTime + bySize === log.segments.length;
+  // The active segment can be deleted only once there is another. On a full disk there is none, and it stays.
+  const count = isAll && !log.tryRoll() ? byTime + bySize - 1 : byTime + bySize;
+  log.folder.reportRetention(log.segments.slice(0, Math.min(byTime, count)), "time");
+  log.folder.reportRetention(log.segments.slice(byTime, count), "size");
+  const first = log.segments[count]!;
+  return isStuck && first.end > upTo && isTooOld(first, limits, nowMs) ? upTo : first.baseOffset;
 }
 
 // ---- Aborted transactions ----

@@ -173,7 +173,10 @@ export class Segment implements Closable {
    * that a segment of unknown age is kept.
    */
   get youngestMs(): number {
-    if (this.maxTimestamp >= 0) return this.maxTimestamp;
+    return this.maxTimestamp >= 0 ? this.maxTimestamp : this.modifiedMs;
+  }
+
+  get modifiedMs(): number {
     try {
       return this.#options.disk.modifiedMs(this.path);
     } catch (error) {

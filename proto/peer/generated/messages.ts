@@ -120,6 +120,8 @@ export interface RegisterBrokerRequest {
   directoryUses: DirectoryUse[];
   /** Those of them whose losses an operator has accepted with `ottla log salvage`. */
   salvagedLogs: string[];
+  /** True if the broker has a store for tiered storage. */
+  hasRemoteStore: boolean;
 }
 
 export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
@@ -141,6 +143,7 @@ export const registerBrokerRequestTable: MessageTable<RegisterBrokerRequest> = {
     { id: 14, name: "parentId", type: "uint32", optional: true },
     { id: 15, name: "directoryUses", type: directoryUseTable, repeated: true },
     { id: 16, name: "salvagedLogs", type: "string", repeated: true },
+    { id: 17, name: "hasRemoteStore", type: "bool" },
   ],
 };
 

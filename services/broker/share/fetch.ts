@@ -2,6 +2,7 @@
 // Records are locked only once quotas and memory allow sending them, so neither costs them an attempt.
 
 import { sleep, waitForChange } from "../../../base/with-timeout.ts";
+import type { NotLoadedError } from "../../../cluster/replication/remote-log.ts";
 import type { ShareSession } from "../../../cluster/share/sessions.ts";
 import { type Delivery, SharePartition } from "../../../cluster/share/share-partition.ts";
 import type { RequestContext } from "../../../proto/broker-api.ts";
@@ -86,6 +87,7 @@ class Pass {
   readonly deliveries = new Map<SharePartition, Delivery>();
   readonly errors = new Map<PartitionId, RequestError>();
   readonly diskReads: Promise<void>[] = [];
+  readonly downloads: NotLoadedError[] = [];
   count = 0;
   bytes = 0;
   /** There is an error that the client can act on, or waiting would not bring more records. */
@@ -115,7 +117,8 @@ class WaitingFetch {
     let mayBlock = false;
     while (session.isOpen && session.partitions.size > 0 && !context.signal.cancelled) {
       const pass = this.#read(mayBlock);
-      const waitMs = Math.max(request.maxWaitMs, pass.isLoading || pass.hasSkipped ? preparationMs : 0);
+      const isPreparing = pass.isLoading || pass.hasSkipped || pass.downloads.length > 0;
+      const waitMs = Math.max(request.maxWaitMs, isPreparing ? preparationMs : 0);
       const leftMs = this.#startedMs + waitMs - clock.monotonicMs();
       const isEnough = pass.mustRespond || pass.bytes >= Math.max(1, request.minBytes);
       mayBlock = pass.diskReads.length > 0;
@@ -128,7 +131,12 @@ class WaitingFetch {
       pass.deliveries.clear();
       if (mayBlock) await Promise.all(pass.diskReads);
       else if (pass.lacksMemory) await this.#room.awaitTurn(context.signal);
-      else await waitForChange(clock, pass.hasSkipped ? 0 : leftMs, [...pass.opened, cancelled]);
+      else
+        await waitForChange(clock, pass.hasSkipped ? 0 : leftMs, [
+          ...pass.opened,
+          ...pass.downloads,
+          cancelled,
+        ]);
     }
     this.#room.endTurn();
   }
@@ -155,6 +163,10 @@ class WaitingFetch {
           minOneBatch: pass.count === 0,
           room,
           onCold,
+          onRemote: (error: NotLoadedError): void => {
+            pass.downloads.push(error);
+            if (error.hasFailed) pass.errors.set(at, error);
+          },
         };
         const delivery = shared.select({ recordsMax: request.maxRecords - pass.count, isExact }, read);
         if (delivery.selection.count > 0) pass.deliveries.set(shared, delivery);

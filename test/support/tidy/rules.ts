@@ -28,6 +28,7 @@ export const mayImport: Readonly<Record<string, readonly string[]>> = {
   "cluster/replication": ["cluster/log", "cluster/metadata", "cluster/machine", "proto", "base"],
   "cluster/coordinator": ["cluster/metadata", "cluster/machine", "proto", "base"],
   "cluster/share": ["cluster/coordinator", "cluster/replication", "cluster/metadata", "proto", "base"],
+  "cluster/tiering": ["cluster/replication", "cluster/log", "cluster/metadata", "proto", "base"],
   "services/kafka": ["proto", "base"],
   "services/peer": ["proto", "base"],
   "registry/formats": ["proto", "base"],
