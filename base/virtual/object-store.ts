@@ -31,6 +31,8 @@ export class VirtualBucket {
   faults: BucketFaults = {};
   /** While true, every new request fails with a transient error. */
   isDown = false;
+  /** Added to every response. */
+  latencyMs = 0;
   pageKeys = 7;
   lateMaxMs = 300_000;
   readonly #scheduler: VirtualScheduler;
@@ -111,7 +113,7 @@ export class VirtualBucket {
     const arrive = (): void => {
       this.requests[kind]++;
       const { failBefore = 0, failAfter = 0, stall = 0, latePut = 0 } = this.faults;
-      const respond = (run: () => void) => clock.after(random.between(1, 20), run);
+      const respond = (run: () => void) => clock.after(this.latencyMs + random.between(1, 20), run);
       const lateMs = random.between(0, this.lateMaxMs);
       if (this.isDown || random.chance(failBefore)) respond(() => reject(error("the store is unavailable")));
       else if (kind === "put" && random.chance(latePut)) inBucket(lateMs, serve);
