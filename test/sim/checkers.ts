@@ -15,8 +15,10 @@ import { TransactionCheck } from "./checks/transaction-check.ts";
 import { isCompacted } from "./compaction-load.ts";
 import type { CheckCounts } from "./invariants.ts";
 import type { Plan } from "./plan.ts";
+import { retentionTopic } from "./retention-load.ts";
 import type { SimCluster } from "./sim-cluster.ts";
 import type { SimNode } from "./sim-node.ts";
+import { TierCheck } from "./tiered/tier-check.ts";
 
 export class Checkers {
   readonly view: ClusterView;
@@ -29,6 +31,7 @@ export class Checkers {
   readonly compactedStates: CompactedStateCheck;
   readonly transactions: TransactionCheck;
   readonly liveness: LivenessCheck;
+  readonly tiers: TierCheck | null;
   readonly tap: PeerTap;
   readonly #nodes: ReadonlyMap<string, SimNode>;
   #violation: unknown = null;
@@ -46,6 +49,12 @@ export class Checkers {
     this.compaction = new CompactionCheck(this.view);
     this.compactedStates = new CompactedStateCheck(this.view);
     this.transactions = new TransactionCheck(this.view);
+    this.tiers =
+      parts.plan.tiered &&
+      new TierCheck(this.view, {
+        refresh: (node) => this.afterEvent(node.name),
+        onViolation: (violation) => (this.#violation ??= violation),
+      });
     const messages = new MessageCheck(this.view);
     // This runs inside the product's send, which must not catch a checker's error.
     this.tap = (message) => {
@@ -67,6 +76,7 @@ export class Checkers {
     this.metadata.checkNode(node);
     this.partitions.checkNode(node);
     this.retention.checkNode(node);
+    this.tiers?.checkNode(node);
     this.groups.checkNode(node);
     this.compaction.checkNode(node);
     this.compactedStates.checkNode(node);
@@ -92,11 +102,18 @@ export class Checkers {
     }
   }
 
+  /** Records of the topic with retention may be deleted below this offset. */
+  retainedFrom(partition: number): number {
+    const topicId = this.view.latest.topicIdsByName.get(retentionTopic)!;
+    return this.tiers?.startOf(topicId, partition) ?? this.retention.startOf(partition);
+  }
+
   /** Compares all replicas after the faults. */
   final(): void {
     this.partitions.checkInSyncSets();
     this.compaction.final();
     this.compactedStates.final();
+    this.tiers?.final();
     for (const topic of this.view.latest.topics.values()) {
       // Each replica compacts independently, so CompactionCheck compares these.
       for (const { topicId, partition, replicas } of isCompacted(topic.name) ? [] : topic.partitions) {

@@ -7,24 +7,35 @@ export interface CommittedBatch {
   readonly end: number;
   readonly crc: number;
   readonly epoch: number;
+  /** Kept in runs with tiered storage, where no replica may have the batch any more. */
+  readonly bytes?: Uint8Array;
 }
 
 export class CommittedLog {
   readonly name: string;
   readonly batches: CommittedBatch[] = [];
   end = 0;
+  readonly #keepsBytes: boolean;
 
-  constructor(name: string) {
+  constructor(name: string, keepsBytes = false) {
     this.name = name;
+    this.#keepsBytes = keepsBytes;
   }
 
   /** Adds whole batches below `committedEnd` from the log of the leader that committed them. */
   extend(log: DiskLog, committedEnd: number): void {
     if (committedEnd <= this.end) return;
-    for (const { base, end, crc, epoch } of log.batches(this.end)) {
+    for (const one of log.batches(this.end)) {
+      const { base, end, crc, epoch } = one;
       if (end > committedEnd) break;
       if (base < this.end) continue;
-      this.batches.push({ base, end, crc, epoch });
+      this.batches.push({
+        base,
+        end,
+        crc,
+        epoch,
+        ...(this.#keepsBytes && { bytes: log.bytesOf(one).slice() }),
+      });
       this.end = end;
     }
   }

@@ -1,7 +1,7 @@
 // test: what a large number of seeds must cover: every fault and invariant that they can reach, and enough
 // of the events that make runs hard.
 import { invariants } from "./invariants.ts";
-import { backupPairs, hasBackup, plainPairs } from "./lifetime/plan.ts";
+import { backupPairs, hasBackup, hasTiers, plainPairs } from "./lifetime/plan.ts";
 import { type Aim, aimedFaults, aimOf, allFaultKinds, operatorKinds } from "./subjects.ts";
 
 /** With fewer general seeds, or fewer of one subject, nothing is required of them. */
@@ -43,6 +43,11 @@ const neverZero = [
   "workers crashed with unwritten records",
   "leaders moved during an absence",
   "logs salvaged",
+  "tiered: objects deleted",
+  "tiered: records replayed from the bucket",
+  "tiered: times found in the bucket",
+  "tiered: local removals",
+  "tiered: replicas restarted above the log start",
 ];
 
 /** The faults, events and invariants that only one subject's seeds reach, by how their names begin. */
@@ -58,6 +63,7 @@ const ownedBy: Readonly<Record<string, Aim>> = {
   "recovery:": "recovery",
   "slow:": "slow",
   "queues:": "queues",
+  "tiered:": "tiered",
   "mirror:": "mirror",
   "lifetime:": "lifetime",
   "logs salvaged": "operator",
@@ -65,6 +71,7 @@ const ownedBy: Readonly<Record<string, Aim>> = {
 };
 
 const ofBackup = "lifetime backup: ";
+const ofTiers = "lifetime tiered: ";
 const backupCases = [
   ...backupPairs,
   ...["pages", "undone commits", "a new copy"].map((what) => `${ofBackup}checkpoints with ${what}`),
@@ -84,7 +91,7 @@ interface Covered {
 
 /** What these seeds should have covered and did not. */
 export function notCovered({ seeds, counts, checks }: Covered): string[] {
-  const aims = seeds.filter((seed) => !hasBackup(seed)).map(aimOf);
+  const aims = seeds.filter((seed) => !hasBackup(seed) && !hasTiers(seed)).map(aimOf);
   const hasEnough = (aim: Aim | null): boolean =>
     aims.filter((one) => one === aim).length >= (aim === null ? leastSeeds.general : leastSeeds.ofSubject);
   const isRequired = (name: string): boolean =>
@@ -103,8 +110,10 @@ export function notCovered({ seeds, counts, checks }: Covered): string[] {
   }
   const withBackup = seeds.filter(hasBackup).length;
   const backsUp = withBackup >= leastSeeds.ofSubject;
-  for (const name of invariants.filter((one) => (one.startsWith(ofBackup) ? backsUp : isRequired(one))))
-    if (!checks.get(name)) missing.push(`never checked: ${name}`);
+  const tiers = seeds.filter(hasTiers).length >= leastSeeds.ofSubject;
+  const isDue = (name: string): boolean =>
+    name.startsWith(ofBackup) ? backsUp : name.startsWith(ofTiers) ? tiers : isRequired(name);
+  for (const name of invariants.filter(isDue)) if (!checks.get(name)) missing.push(`never checked: ${name}`);
   const hasPlainPairs = aims.filter((aim) => aim === "lifetime").length >= plainPairs.length;
   const hasBackupPairs = withBackup >= backupPairs.length;
   for (const name of [...(hasPlainPairs ? plainPairs : []), ...(hasBackupPairs ? backupCases : [])])

@@ -15,6 +15,7 @@ import { jobsTopic } from "./queues/plan.ts";
 import type { SimCluster } from "./sim-cluster.ts";
 import { type SimNode, secondPath } from "./sim-node.ts";
 import { type Aim, aimOf, type FaultKind, holdUpKinds } from "./subjects.ts";
+import { safeTopic } from "./workload.ts";
 
 /** The leaders of this topic get faults more often than other nodes; null if the Raft leader. */
 const aimedTopics: Readonly<Record<Aim, string | null>> = {
@@ -38,6 +39,7 @@ const aimedTopics: Readonly<Record<Aim, string | null>> = {
   queues: jobsTopic,
   outages: null,
   slow: null,
+  tiered: safeTopic,
 };
 
 function isHoldUp(kind: FaultKind): kind is (typeof holdUpKinds)[number] {
@@ -77,6 +79,7 @@ export class Faults {
   #votersLost = 0;
   /** The node that is in a long absence. Nothing restarts it meanwhile. */
   #absent: SimNode | null = null;
+  readonly #held = new Set<SimNode>();
   /** Until this time, faults may silence a node for a long while. */
   #troubledUntilMs = Number.NEGATIVE_INFINITY;
   #isOver = false;
@@ -134,6 +137,7 @@ export class Faults {
     for (const timer of this.#timers) timer.cancel();
     this.#timers.clear();
     this.#absent = null;
+    this.#held.clear();
     const { cluster } = this.#options;
     cluster.world.fabric.healAll();
     this.outages.finishMoves();
@@ -165,7 +169,7 @@ export class Faults {
   }
 
   #start(node: SimNode): void {
-    if (node === this.#absent) return;
+    if (node === this.#absent || this.#held.has(node)) return;
     const isDiskAway = this.#options.cluster.nodes.some(({ foreignDiskOf }) => foreignDiskOf === node);
     if (isDiskAway) this.#after(20, () => this.#start(node));
     else if (!node.isUp) node.start();
@@ -321,6 +325,17 @@ export class Faults {
     if (this.#random.chance(0.7) || !this.#stop(node)) node.crash({ kind: "process" });
     return () => {
       this.#absent = null;
+      this.#noteTrouble();
+      this.#start(node);
+    };
+  }
+
+  /** Kills the node, which stays down until the returned function is called. Several can be held. */
+  holdDown(node: SimNode): () => void {
+    this.#held.add(node);
+    if (node.isUp) node.crash({ kind: "process" });
+    return () => {
+      this.#held.delete(node);
       this.#noteTrouble();
       this.#start(node);
     };

@@ -47,6 +47,26 @@ export const invariants = [
   "retention: records within the limits stay",
   "retention: no follower's log start offset is ahead of the leader's",
 
+  // Tiered storage.
+  "tiered: every retained record is local or in a committed object",
+  "tiered: objects adjoin",
+  "tiered: the start and the remote end never go back",
+  "tiered: only the current leader commits a pointer",
+  "tiered: both tiers have the same bytes",
+  "tiered: the bucket wins an unclean election",
+  "tiered: a reader gets every visible record, and no other",
+  "tiered: a retained offset is never out of range",
+  "tiered: a lookup by time finds the first record at or after it",
+  "tiered: the last uploaded record stays local",
+  "tiered: local segments stay until every in-sync replica has found the bucket",
+  "tiered: records within the limits of total retention stay",
+  "tiered: only a committed record permits a deletion",
+  "tiered: a released object stays for file.delete.delay.ms",
+  "tiered: unknown objects are left alone",
+  "tiered: elections, writes and local reads continue while the bucket is down",
+  "tiered: uploads catch up",
+  "tiered: deleted records leave the bucket",
+
   // Groups.
   "groups: all coordinators have the same groups at the same offset",
   "groups: a partition has one owner",
@@ -159,6 +179,7 @@ export const invariants = [
   "lifetime backup: most checkpoints have no problems",
   "lifetime backup: a restored transaction is whole or absent",
   "lifetime backup: Streams continues with the state of a checkpoint",
+  "lifetime tiered: after a recovery, deletions wait for the operator",
 
   // Share groups.
   "queues: no record is held twice under one leader",

@@ -11,7 +11,7 @@ const usage = `npm run sim -- [options]
   --from TEXT     run the seeds TEXT-0, TEXT-1, ... instead of fresh ones. To focus on one subject, start
                   TEXT with groups-, compaction-, disks-, elections-, voters-, moves-, liveness-,
                   transactions-, absences-, streams-, connect-, security-, machines-, outages-, operator-,
-                  recovery-, mirror-, queues-, slow-, lifetime- or lifetime-backup-
+                  recovery-, mirror-, queues-, slow-, tiered-, lifetime-, lifetime-backup- or lifetime-tiered-
   --seed S        replay this seed
   --trace         with --seed, print every event
   --jobs N        number of parallel processes (default 2)

@@ -9,6 +9,7 @@ import type { Ledger } from "./ledger.ts";
 import type { Plan } from "./plan.ts";
 import type { Reassignments } from "./reassignments.ts";
 import type { SimCluster } from "./sim-cluster.ts";
+import type { TieredLoad } from "./tiered/load.ts";
 import type { TransactionLoad } from "./transaction-load.ts";
 import type { VoterChanges } from "./voter-changes.ts";
 import type { Workload } from "./workload.ts";
@@ -50,6 +51,7 @@ export function outcomeOf(run: {
   groupLoad: GroupLoad | null;
   transactions: TransactionLoad | null;
   connect: ConnectLoad | null;
+  tiered: TieredLoad | null;
   movesInAbsence: number;
   checks: CheckCounts;
   phase: string;
@@ -92,6 +94,7 @@ function countsOf(run: Parameters<typeof outcomeOf>[0]): Record<string, number> 
     "records read": run.ledger.read,
     "admin calls": run.workload.adminCalls,
     ...faults,
+    ...run.tiered?.counts,
     "process crashes": stats.processCrashes,
     "power cuts": stats.powerCuts,
     "power cuts that dropped bytes": stats.powerCutsThatDropped,

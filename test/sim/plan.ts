@@ -24,6 +24,7 @@ import {
   takesPart,
   transactionFaultKinds,
 } from "./subjects.ts";
+import { type TieredPlan, tieredPlanOf } from "./tiered/plan.ts";
 
 export interface Plan {
   seed: string;
@@ -59,6 +60,8 @@ export interface Plan {
   streams: StreamsPlan | null;
   /** The Connect workers; null if there are none. */
   connect: ConnectPlan | null;
+  /** Tiered storage; null if the brokers have no bucket. */
+  tiered: TieredPlan | null;
   /** The kinds of faults in this run, with their weights. */
   faults: readonly { kind: FaultKind; weight: number }[];
   /** Mean time between two faults, ms. */
@@ -86,6 +89,7 @@ export function planOf(seed: string): Plan {
   const plan = commonPlanOf(seed);
   if (aimOf(seed) === "recovery") return recoveryPlanOf(plan);
   if (aimOf(seed) === "slow") return slowPlanOf(plan);
+  if (plan.tiered !== null) return withTiers(plan, plan.tiered);
   if (aimOf(seed) !== "operator") return plan;
   const nodes = new SeededRandom(seed).fork("nodes").pick([1, 3, 3]);
   const settings = { ...plan.settings, "ottla.flush.policy": "durable", "replica.lag.time.max.ms": "2000" };
@@ -97,6 +101,19 @@ export function planOf(seed: string): Plan {
     directories: 2,
     flushPolicy: "durable",
     settings,
+  };
+}
+
+/** The other loads are light, because their records only have to fill a few objects. */
+function withTiers(plan: Plan, tiered: TieredPlan): Plan {
+  const light = { writers: [1], copies: 0, accounts: 0, isCompacted: false };
+  return {
+    ...plan,
+    partitions: Math.min(2, plan.partitions),
+    settings: { ...plan.settings, ...tiered.settings },
+    transactions: plan.transactions && { ...plan.transactions, ...light },
+    load: { ...plan.load, producers: 1, acksOneProducers: 0, everyMs: 40, valueBytes: 600 },
+    faultEveryMs: Math.max(800, plan.faultEveryMs),
   };
 }
 
@@ -210,6 +227,7 @@ function commonPlanOf(seed: string): Plan {
     transactions,
     streams,
     connect,
+    tiered: tieredPlanOf(seed),
     directories,
     faults:
       aim === null

@@ -62,13 +62,16 @@ export class RetentionLoad {
     const producer = new ProducerClient(env, { bootstrap, clientId: "ager", acks: "all", lingerMs: 5 });
     let outstanding = 0;
     for (let number = 0; !this.#isOver; number++) {
-      await sleep(env.clock, random.between(2, 20));
+      await sleep(env.clock, random.between(2, plan.tiered === null ? 20 : 80));
       if (outstanding >= outstandingMax) continue;
       const key = `key-${random.below(3)}`;
       const record = ledger.send({ topic: retentionTopic, key, number, producer: "ager", isSafe: true });
       outstanding++;
+      // Whole objects of old records then follow objects that have not expired.
+      const isBackdated = plan.tiered !== null && Math.floor(env.clock.monotonicMs() / 2_500) % 2 === 1;
+      const time = isBackdated ? { timestamp: Math.floor(env.clock.wallMs()) - 60_000 } : {};
       await producer.enqueue(
-        { topic: retentionTopic, key, value: `${record.id} ${"x".repeat(random.below(800))}` },
+        { topic: retentionTopic, key, value: `${record.id} ${"x".repeat(random.below(800))}`, ...time },
         (error, delivery) => {
           outstanding--;
           if (error !== null) ledger.fail(record);

@@ -36,6 +36,9 @@ import type { SimNode } from "./sim-node.ts";
 import { SlowNode } from "./slow-node.ts";
 import { StreamsLoad } from "./streams-load.ts";
 import { aimOf } from "./subjects.ts";
+import { catchUp, emptyBucket, outlastOutage } from "./tiered/endings.ts";
+import { type TieredDeps, TieredLoad } from "./tiered/load.ts";
+import { riskyTopic, type TieredPlan } from "./tiered/plan.ts";
 import { changingTopic, hasTopicChanges, TopicChanges } from "./topic-changes.ts";
 import { TransactionLoad } from "./transaction-load.ts";
 import { VoterChanges } from "./voter-changes.ts";
@@ -103,6 +106,7 @@ class Run {
   readonly streams: StreamsLoad | null;
   readonly connect: ConnectLoad | null;
   readonly queues: QueueLoad | null;
+  readonly tiered: TieredLoad | null;
   movesInAbsence = 0;
   readonly security: SecurityLoad | null;
   phase = "start";
@@ -189,6 +193,7 @@ class Run {
     this.queues = queues && new QueueLoad({ ...shared, ...jobEnds, plan: queues, env: envOf("sends jobs") });
     for (const load of [this.transactions, this.streams, this.connect, this.queues])
       clients.push(...(load?.machines ?? []));
+    this.tiered = plan.tiered && this.#tieredLoad(plan.tiered, shared);
     this.security = plan.hasLogins ? this.#securityLoad(clients) : null;
     world.scheduler.afterEvent.push((who) => {
       if (this.#violation !== null) throw this.#violation;
@@ -196,6 +201,22 @@ class Run {
       if (who !== null) this.#afterEventOf(who);
     });
     for (const node of nodes) node.start();
+  }
+
+  #tieredLoad(plan: TieredPlan, hooks: Pick<TieredDeps, "onViolation" | "onUnexpectedError">): TieredLoad {
+    const { cluster, faults, ledger } = this;
+    const { view, tiers } = this.checkers;
+    const env = cluster.world.addNode("replays").start();
+    return new TieredLoad({
+      ...hooks,
+      plan,
+      env,
+      bootstrap: cluster.bootstrap,
+      view,
+      tiers: tiers!,
+      faults,
+      ledger,
+    });
   }
 
   #securityLoad(clients: string[]): SecurityLoad {
@@ -218,7 +239,7 @@ class Run {
     await this.#until("the cluster is ready", () => this.#allReady(), readyWithinMs);
     const { workload, retention, topicChanges, groupLoad, compaction, transactions, streams, connect } = this;
     const loads = [workload, retention, topicChanges, groupLoad, compaction, transactions, streams, connect];
-    for (const load of [...loads, this.changelog, this.security, this.queues])
+    for (const load of [...loads, this.changelog, this.security, this.queues, this.tiered])
       if (load) await this.#settles("topics are created", load.prepare(), readyWithinMs);
     const slowNode = aimOf(this.plan.seed) === "slow" ? await this.#slowDown() : null;
     this.phase = "faults";
@@ -236,12 +257,15 @@ class Run {
     this.queues?.begin();
     this.voterChanges?.begin();
     this.reassignments?.begin();
+    this.tiered?.begin();
     this.faults.begin();
     await world.runFor(this.plan.faultsForMs);
     this.phase = "heal";
     slowNode?.end();
+    this.tiered?.heal();
     this.faults.heal();
     const isHealthy = (): boolean => this.#isHealthy();
+    if (this.plan.tiered?.endsWithOutage) await outlastOutage(this.tiered!, isHealthy);
     await this.#until("all brokers are back and all replicas in sync", isHealthy, recoveredWithinMs);
     await world.runFor(500);
     const ends = Promise.all([
@@ -259,12 +283,15 @@ class Run {
       streams?.end(),
       this.security?.end(),
       this.queues?.end(),
+      this.tiered?.end(),
     ]);
     const carried = connect?.end(recoveredWithinMs);
     await this.#settles("all clients have ended", ends, recoveredWithinMs);
     if (carried) await this.#settles("Connect has ended", carried, recoveredWithinMs + verifiedWithinMs);
     this.phase = "verify";
+    if (this.tiered) await catchUp(this.tiered);
     await this.#verify();
+    if (this.tiered) await emptyBucket(this.tiered);
     if (slowNode) this.ledger.verify(probedTopic, await this.#readAll(probedTopic));
     // A pause that began before the faults ended may have lasted until now.
     await this.#until("all replicas stay in sync", isHealthy, recoveredWithinMs);
@@ -338,7 +365,7 @@ class Run {
     for (const topic of [safeTopic, looseTopic]) this.ledger.verify(topic, await this.#readAll(topic));
     if (retention) {
       const found = await this.#readAll(retentionTopic);
-      this.ledger.verify(retentionTopic, found, (partition) => this.checkers.retention.startOf(partition));
+      this.ledger.verify(retentionTopic, found, (partition) => this.checkers.retainedFrom(partition));
     }
     if (topicChanges) {
       const found = await this.#readAll(changingTopic);
@@ -356,6 +383,7 @@ class Run {
     if (this.connect)
       await this.#settles("carried records are read", this.connect.verify(), verifiedWithinMs);
     if (this.queues) await this.#settles("jobs are read", this.queues.verify(), verifiedWithinMs);
+    if (this.tiered?.unclean) this.tiered.unclean.verify(await this.#readAll(riskyTopic));
     await this.#checkTopics();
   }
 

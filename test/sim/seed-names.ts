@@ -24,8 +24,10 @@ export function mixedSeeds(general: number, perAim: number): string[] {
     "recovery",
     "mirror",
     "queues",
+    "tiered",
     "lifetime",
     "lifetime-backup",
+    "lifetime-tiered",
   ];
   return [...fixedSeeds(general), ...aims.flatMap((aim) => fixedSeeds(perAim, aim))];
 }

@@ -10,6 +10,7 @@ import { machineIn, type Plan } from "./plan.ts";
 import { secureListener, securePort } from "./secure-listener.ts";
 import { dataPath, kafkaPort, SimNode, type SimNodeOptions, secondPath } from "./sim-node.ts";
 import { aimOf } from "./subjects.ts";
+import { RemoteStore } from "./tiered/remote-store.ts";
 
 export interface SimClusterOptions {
   plan: Plan;
@@ -33,6 +34,8 @@ export class SimCluster {
   readonly bootstrap: string;
   /** For clients of the older protocol of transactions, if the plan has any. */
   readonly olderBootstrap: string;
+  /** The bucket of tiered topics, if the plan has any. */
+  readonly remote: RemoteStore | null;
   readonly #configOf: (id: number) => NodeConfig;
 
   constructor({ plan, onTrace, tap, onNodeFailure }: SimClusterOptions) {
@@ -53,11 +56,13 @@ export class SimCluster {
     const length = Math.max(plan.brokers, ...voterIds);
     const directoryIds = Array.from({ length }, () => uuidFromBytes(random.bytes(16)));
     this.#configOf = (id) => configOf(plan, { id, clusterId, directoryIds, addresses });
+    this.remote = plan.tiered && new RemoteStore(world);
+    const openStore = this.remote?.open.bind(this.remote);
     this.nodes = directoryIds.map((directoryId, index) => {
       const config = this.#configOf(index + 1);
       // Earlier releases do not outlast a port that drops connections.
       const olderRaftShare = plan.hasLastingFault ? 0 : 0.2;
-      return new SimNode({ world, config, directoryId, olderRaftShare, tap, onNodeFailure });
+      return new SimNode({ world, config, directoryId, olderRaftShare, tap, openStore, onNodeFailure });
     });
     this.brokers = this.nodes.slice(0, plan.brokers);
     this.bootstrap = this.brokers.map(({ name }) => `${name}:${kafkaPort}`).join(",");

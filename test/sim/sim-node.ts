@@ -2,6 +2,7 @@
 // restarted many times. Does what services/start.ts does for a process: if the start fails, the process ends.
 import type { Env } from "../../base/ports/env.ts";
 import type { Links } from "../../base/ports/links.ts";
+import type { ObjectStore } from "../../base/ports/object-store.ts";
 import type { CutMode } from "../../base/virtual/file-content.ts";
 import { RevokedError } from "../../base/virtual/life.ts";
 import type { VirtualNode } from "../../base/virtual/node.ts";
@@ -39,6 +40,8 @@ export interface SimNodeOptions {
   tap: PeerTap;
   /** Changes how a process presents itself to clients. */
   present?(broker: GatedBroker): GatedBroker;
+  /** Opens the store that ottla.remote.url names. */
+  openStore?: ((node: SimNode, env: Env) => ObjectStore) | undefined;
   /** A start or a stop of the node failed. */
   onNodeFailure: (failure: { node: SimNode; kind: "startFailed" | "stopFailed"; error: unknown }) => void;
 }
@@ -102,11 +105,14 @@ export class SimNode {
 
   #begin(env: Env): void {
     const life = this.lives;
-    this.#run(env).catch((error: unknown) => {
-      if (error instanceof RevokedError || life !== this.lives) return;
-      this.#options.onNodeFailure({ node: this, kind: "startFailed", error });
-      this.machine.crash({ kind: "process" });
-    });
+    const { openStore } = this.#options;
+    this.#run(openStore ? { ...env, openStore: async () => openStore(this, env) } : env).catch(
+      (error: unknown) => {
+        if (error instanceof RevokedError || life !== this.lives) return;
+        this.#options.onNodeFailure({ node: this, kind: "startFailed", error });
+        this.machine.crash({ kind: "process" });
+      },
+    );
   }
 
   async #run(env: Env): Promise<void> {

@@ -1,6 +1,7 @@
 // test: the kinds of faults, and the subjects that a seed can name with its first word: "groups-1f3-7" has
 // consumer groups, the faults that matter to them, and nothing else. In a minute it covers what other runs
 // cover in an hour.
+import { SeededRandom } from "../../base/virtual/seeded-random.ts";
 
 /** The kinds of faults for each subject, with their weights. */
 export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>>>> = {
@@ -127,6 +128,20 @@ export const aimedFaults: Readonly<Record<Aim, Partial<Record<FaultKind, number>
     slowLink: 2,
   },
   slow: { processCrash: 3, powerCut: 3, gracefulStop: 2, isolation: 3, oneWayCut: 2, pause: 2, reset: 2 },
+  tiered: {
+    processCrash: 4,
+    powerCut: 3,
+    powerCutOfAll: 1,
+    gracefulStop: 2,
+    isolation: 3,
+    oneWayCut: 2,
+    pause: 3,
+    slowLink: 2,
+    reset: 1,
+    slowDisk: 1,
+    fullDisk: 1,
+    lostDisk: 3,
+  },
   operator: {},
   recovery: {},
   mirror: {},
@@ -154,6 +169,7 @@ export const aims = [
   "queues",
   "lifetime",
   "slow",
+  "tiered",
 ] as const;
 
 export type Aim = (typeof aims)[number];
@@ -176,7 +192,23 @@ export function takesPart(seed: string, aim: Aim | null, byChance: boolean): boo
   // Replicas move within and between machines, and the internal topics must be placed too.
   if (own === "machines") return aim === "moves" || (aim === "groups" && byChance);
   if (own === "slow") return byChance && (aim === "moves" || aim === "groups" || aim === "transactions");
+  if (own === "tiered") return aim === null ? byChance : tieredLoadsOf(seed).includes(aim);
   return own === aim;
+}
+
+/** Transactions and share groups are costly, so a `tiered-` seed has at most one of the two. */
+function tieredLoadsOf(seed: string): (Aim | null)[] {
+  const random = new SeededRandom(seed).fork("tiered loads");
+  const costly = random.pick([
+    null,
+    null,
+    null,
+    "transactions",
+    "transactions",
+    "transactions",
+    "queues",
+  ] as const);
+  return [costly, random.chance(0.35) ? "moves" : null];
 }
 
 export const faultKinds = [

@@ -7,7 +7,7 @@ import { AdminClient } from "../../client/admin/admin.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { Ledger } from "./ledger.ts";
-import { takesPart } from "./subjects.ts";
+import { aimOf, takesPart } from "./subjects.ts";
 import { isCausedByFaults } from "./workload.ts";
 
 export const changingTopic = "shifting";
@@ -66,13 +66,13 @@ export class TopicChanges {
   }
 
   async #produce(): Promise<void> {
-    const { env, bootstrap, ledger } = this.#options;
+    const { env, bootstrap, ledger, seed } = this.#options;
     const random = this.#random.fork("producer");
     const options = { bootstrap, clientId: "shifter", acks: "all", lingerMs: 5 } as const;
     const producer = new ProducerClient(env, options);
     let outstanding = 0;
     for (let number = 0; !this.#isOver; number++) {
-      await sleep(env.clock, random.between(2, 20));
+      await sleep(env.clock, random.between(2, aimOf(seed) === "tiered" ? 80 : 20));
       if (outstanding >= outstandingMax) continue;
       const partition = random.below(this.#partitions);
       // With a partition for each key, new partitions do not move keys.

@@ -81,7 +81,7 @@ export class ClusterView {
     const key = `${topicId}/${partition}`;
     let log = this.partitions.get(key);
     if (log === undefined) {
-      log = new CommittedLog(key);
+      log = new CommittedLog(key, this.plan.tiered !== null);
       this.partitions.set(key, log);
     }
     return log;

@@ -7,9 +7,11 @@ import type { Partition } from "../../../cluster/replication/partition.ts";
 import { batch } from "../../../proto/batch/header.ts";
 import type { CommittedLog } from "../committed-log.ts";
 import { isCompacted } from "../compaction-load.ts";
-import type { DiskBatch, DiskLog } from "../disk-log.ts";
+import type { DiskLog } from "../disk-log.ts";
 import { expiryMs } from "../plan.ts";
 import type { SimNode } from "../sim-node.ts";
+import { pointerOf } from "../tiered/bucket-check.ts";
+import { riskyTopic } from "../tiered/plan.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
 interface Remembered {
@@ -21,6 +23,7 @@ interface Remembered {
   leaderEpoch: number;
   ledEpoch: number;
   logEnd: number;
+  localStart: number;
 }
 
 export class PartitionCheck {
@@ -46,7 +49,8 @@ export class PartitionCheck {
     const replicas = node.running?.brokerServer?.replicas;
     if (replicas === undefined) return;
     for (const partition of replicas.partitions()) {
-      if (partition.role !== "offline") this.#checkPartition(node, partition);
+      if (partition.role !== "offline" && partition.id.topicName !== riskyTopic)
+        this.#checkPartition(node, partition);
     }
   }
 
@@ -72,6 +76,16 @@ export class PartitionCheck {
     const { logEndOffset } = partition;
     if (logEndOffset < remembered.logEnd) {
       this.truncations++;
+      this.#producers.check(node, partition);
+    }
+    // A replica whose log was empty has taken its producer state from the leader.
+    const { startOffset } = partition.log;
+    if (
+      this.#view.plan.tiered !== null &&
+      startOffset > remembered.localStart &&
+      startOffset < logEndOffset
+    ) {
+      remembered.localStart = startOffset;
       this.#producers.check(node, partition);
     }
     remembered.logEnd = logEndOffset;
@@ -121,6 +135,7 @@ export class PartitionCheck {
       leaderEpoch: -1,
       ledEpoch: -1,
       logEnd: 0,
+      localStart: 0,
     };
     this.#remembered.set(key, fresh);
     this.#byPartition.set(partition, fresh);
@@ -244,8 +259,8 @@ class ProducerCheck {
     // The files may be newer or older than the replica's state. Compare only when both end at the same
     // offset.
     if (log.end !== partition.logEndOffset) return;
-    for (const last of lastOfEach(log)) {
-      const bytes = log.bytesOf(last).slice();
+    for (const last of lastOfEach(this.#batchesOf(partition, log))) {
+      const bytes = last.bytes.slice();
       // A marker may have raised the epoch. Offsets in transactions have no sequence numbers.
       if (batch.isControl(bytes, 0) || batch.baseSequence(bytes, 0) < 0) continue;
       const ageMs = (partition.log as PartitionLog).folder.env.clock.wallMs() - batch.maxTimestamp(bytes, 0);
@@ -266,12 +281,26 @@ class ProducerCheck {
       );
     }
   }
+
+  /** The batches of both tiers. */
+  *#batchesOf({ id: { topicId, partition } }: Partition, log: DiskLog): Iterable<WrittenBatch> {
+    const start = pointerOf(this.#view.latest, topicId, partition)?.start ?? log.start;
+    if (start < log.start)
+      for (const { base, end, bytes } of this.#view.committedOf(topicId, partition).batches)
+        if (base >= start && end <= log.start) yield { end, bytes: bytes! };
+    for (const one of log.batches()) yield { end: one.end, bytes: log.bytesOf(one) };
+  }
 }
 
-function lastOfEach(log: DiskLog): Iterable<DiskBatch> {
-  const last = new Map<number, DiskBatch>();
-  for (const one of log.batches()) {
-    const id = batch.producerId(log.bytesOf(one), 0);
+interface WrittenBatch {
+  readonly end: number;
+  readonly bytes: Uint8Array;
+}
+
+function lastOfEach(batches: Iterable<WrittenBatch>): Iterable<WrittenBatch> {
+  const last = new Map<number, WrittenBatch>();
+  for (const one of batches) {
+    const id = batch.producerId(one.bytes, 0);
     if (id >= 0) last.set(id, one);
   }
   return last.values();

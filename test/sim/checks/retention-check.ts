@@ -19,7 +19,8 @@ export class RetentionCheck {
 
   constructor(view: ClusterView) {
     this.#view = view;
-    this.#retention = view.plan.retention;
+    // TierCheck does this for a tiered topic.
+    this.#retention = view.plan.tiered === null ? view.plan.retention : null;
   }
 
   /** Records below this offset may be deleted. */

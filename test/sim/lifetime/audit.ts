@@ -32,6 +32,7 @@ export async function audit(operator: Operator): Promise<void> {
   await until(() => ledger.pending.map(({ value }) => value));
   await site.admin(async (admin) => {
     await until(() => openTransactions(admin));
+    await site.tiers?.settle();
     const found = await read(operator, ["orders", "payments", "jobs"]);
     await until(() => laggingGroups(admin, found));
     await until(() => openTransactions(admin));

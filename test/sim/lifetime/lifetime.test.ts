@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { runSeeds } from "../runner.ts";
 import { fixedSeeds } from "../seed-names.ts";
 import { violationsOf } from "../violations.ts";
-import { backupPairs, lifePlanOf, pairsOf, plainPairs } from "./plan.ts";
+import { backupPairs, lifePlanOf, pairsOf, plainPairs, procedureNames } from "./plan.ts";
 
 const timeout = 1_800_000;
 
@@ -25,6 +25,10 @@ it("a shop gets through every pair of procedures", { timeout }, async () => {
     for (const pair of pairs) missing.delete(pair);
   }
   expect(await violationsOf(seeds)).toEqual([]);
+});
+
+it("tiered topics get through every procedure", { timeout }, async () => {
+  expect(await violationsOf(fixedSeeds(procedureNames.length, "lifetime-tiered"))).toEqual([]);
 });
 
 it("a seed gives the same trace each time", { timeout }, async () => {

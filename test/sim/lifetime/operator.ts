@@ -2,7 +2,7 @@
 import type { Acl } from "../../../proto/security/acl.ts";
 import { roleAcls } from "../../../proto/security/roles.ts";
 import { clusterStatus } from "../../../tools/operations/status/inspect-cluster.ts";
-import { shopRoles, shopTopics } from "./applications.ts";
+import { readTopics, shopRoles, shopTopics } from "./applications.ts";
 import { Backups } from "./backups.ts";
 import { Ledger } from "./ledger.ts";
 import type { MirrorLink } from "./mirror-link.ts";
@@ -10,6 +10,7 @@ import { addUsers, follow } from "./remedies.ts";
 import { Shop } from "./shop.ts";
 import { Site, superUser } from "./site.ts";
 import type { Stage } from "./stage.ts";
+import { tieredTopicSettings } from "./tiers.ts";
 
 /** The topic setting that the operator keeps changing. */
 export const changingSetting = "segment.ms";
@@ -95,6 +96,8 @@ export class Operator {
       await addUsers(admin, Object.keys(shopRoles));
       await admin.createAcls(ledger.acls);
       await admin.createTopics(shopTopics);
+      for (const name of site.tiers ? readTopics : [])
+        await admin.alterConfigs([{ subject: { type: "topic", name }, set: tieredTopicSettings }]);
       const set = { "share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed" };
       await admin.alterConfigs([{ subject: { type: "group", name: "mailer" }, set }]);
     });

@@ -3,6 +3,9 @@
 //
 // A `lifetime-backup-` seed also has a backup and two more procedures, which make 36 more pairs. These seeds
 // have a name of their own, so that the others keep their plans.
+//
+// A `lifetime-tiered-` seed has tiered topics. Its number picks one procedure that must occur, and it has a
+// backup only if it restores from one.
 import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 
 const plainNames = [
@@ -15,7 +18,11 @@ const plainNames = [
   "recover the quorum",
   "restore a topic",
 ] as const;
-const procedureNames = [...plainNames, "restore the cluster", "restore a topic from the bucket"] as const;
+export const procedureNames = [
+  ...plainNames,
+  "restore the cluster",
+  "restore a topic from the bucket",
+] as const;
 export type ProcedureName = (typeof procedureNames)[number];
 
 export function pairName(first: ProcedureName, second: ProcedureName): string {
@@ -35,6 +42,10 @@ export function hasBackup(seed: string): boolean {
   return seed.startsWith("lifetime-backup-");
 }
 
+export function hasTiers(seed: string): boolean {
+  return seed.startsWith("lifetime-tiered-");
+}
+
 export interface Step {
   readonly name: ProcedureName;
   /** The size of the cluster that this step sets up, if it needs one. */
@@ -44,6 +55,7 @@ export interface Step {
 export interface LifePlan {
   readonly nodes: number;
   readonly steps: readonly Step[];
+  readonly hasBackup: boolean;
 }
 
 const stepCount = 4;
@@ -52,16 +64,21 @@ const sizes = [1, 1, 1, 1, 1, 1, 3, 3, 3, 4];
 
 export function lifePlanOf(seed: string): LifePlan {
   const random = new SeededRandom(seed).fork("life");
-  const names: readonly ProcedureName[] = hasBackup(seed) ? procedureNames : plainNames;
+  const names: readonly ProcedureName[] = hasBackup(seed) || hasTiers(seed) ? procedureNames : plainNames;
   const pairs = hasBackup(seed) ? backupPairs : plainPairs;
-  const wanted = pairs[Number(/\d{1,9}$/.exec(seed) ?? 0) % pairs.length];
+  const number = Number(/\d{1,9}$/.exec(seed) ?? 0);
+  const isWanted = (plan: LifePlan): boolean =>
+    hasTiers(seed)
+      ? plan.steps.some(({ name }) => name === names[number % names.length])
+      : pairsOf(plan).includes(pairs[number % pairs.length]!);
   for (;;) {
     const steps = Array.from({ length: stepCount }, () => ({
       name: random.pick(names),
       nodes: random.pick(sizes),
     }));
-    const plan = { nodes: random.pick(sizes), steps };
-    if (isPossible(plan) && pairsOf(plan).includes(wanted!)) return plan;
+    const restores = steps.some(({ name }) => !(plainNames as readonly string[]).includes(name));
+    const plan = { nodes: random.pick(sizes), steps, hasBackup: hasBackup(seed) || restores };
+    if (isPossible(plan) && isWanted(plan)) return plan;
   }
 }
 

@@ -66,6 +66,7 @@ async function recoverQuorum(operator: Operator): Promise<void> {
   const { site, ledger } = shop;
   const [survivor, ...lost] = stage.random.shuffled(site.nodes.slice(0, 3));
   ledger.allowRepeats(readTopics);
+  await site.tiers?.beforeRecovery();
   await site.inSync();
   site.crash(lost);
   for (const node of lost) node.loseDisk();
@@ -79,6 +80,7 @@ async function recoverQuorum(operator: Operator): Promise<void> {
   shop.start();
   await site.start(site.nodes.filter((node) => !lost.includes(node)));
   for (const node of lost) await site.start([node]);
+  await site.tiers?.afterRecovery(() => operator.heal(site));
   await operator.heal(site);
 }
 

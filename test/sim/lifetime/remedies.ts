@@ -61,6 +61,14 @@ const remedies: readonly Remedy[] = [
         admin.updateFeatures([{ feature: "metadata.version", level: knownVersions.max }]),
       ),
   ],
+  [
+    "config set",
+    /ottla config set --all-brokers (ottla\.remote\.delete\.enable)=(\w+)/,
+    ({ site }, name, value) =>
+      site.admin((admin) =>
+        admin.alterConfigs([{ subject: { type: "allBrokers" }, set: { [name]: value } }]),
+      ),
+  ],
   ["cluster add-voter", /ottla cluster add-voter (\d+)/, ({ site }, id) => addVoter(site, Number(id))],
   [
     "topic alter",

@@ -8,7 +8,7 @@ import type { TraceLine } from "../../../base/virtual/trace.ts";
 import { failureOf, type Outcome } from "../outcome.ts";
 import { audit } from "./audit.ts";
 import { Operator } from "./operator.ts";
-import { hasBackup, type LifePlan, lifePlanOf, pairsOf } from "./plan.ts";
+import { type LifePlan, lifePlanOf, pairsOf } from "./plan.ts";
 import { procedures } from "./procedures.ts";
 import { Stage, stuck } from "./stage.ts";
 
@@ -37,7 +37,7 @@ export class LifetimeRun {
 
   async #live(): Promise<void> {
     const stage = this.cluster;
-    const operator = new Operator(stage, this.#plan.nodes, hasBackup(String(stage.world.seed)));
+    const operator = new Operator(stage, this.#plan.nodes, this.#plan.hasBackup);
     await operator.openShop();
     await audit(operator);
     for (const { name, nodes } of this.#plan.steps) {

@@ -10,7 +10,9 @@ import { type NodeConfig, resolveConfig } from "../../../services/config/node-co
 // Brokers load this on demand, which would take real time.
 import "../../../services/schemas/registry-service.ts";
 import { dataPath, kafkaPort, SimNode } from "../sim-node.ts";
+import { hasTiers } from "./plan.ts";
 import type { Stage } from "./stage.ts";
+import { SiteTiers, tieredBrokerSettings } from "./tiers.ts";
 
 export const superUser = "root";
 export const containerClusterId = "5L6g3nShT-eMCtK--X86sw";
@@ -24,6 +26,7 @@ export class Site {
   readonly nodes: SimNode[] = [];
   /** The nodes that count the ids of idempotent producers from 0, as release 0.5 and Apache Kafka do. */
   readonly older = new Set<SimNode>();
+  readonly tiers: SiteTiers | null;
   readonly #stage: Stage;
   readonly #settings: Readonly<Record<string, string | number>>;
   #lastNodeId = 0;
@@ -33,11 +36,14 @@ export class Site {
     const { random, world } = stage;
     this.#stage = stage;
     this.name = [..."abcdefgh"].find((letter) => !world.nodes.has(`${letter}1`))!;
+    const isTiered = hasTiers(String(world.seed));
     this.#settings = {
       "cluster.id": random.pick([containerClusterId, uuidFromBytes(random.bytes(16))]),
       "log.retention.hours": random.pick([168, 72, -1]),
       "message.max.bytes": random.pick([1_048_588, 500_000]),
+      ...(isTiered && tieredBrokerSettings),
     };
+    this.tiers = isTiered ? new SiteTiers(stage, this) : null;
     const isOlder = random.chance(0.3);
     for (let left = size; left > 0; left--) this.addNode(Math.min(3, size));
     for (const node of isOlder ? this.nodes : []) this.older.add(node);
@@ -53,6 +59,7 @@ export class Site {
       config: this.configOf(id, voters),
       directoryId: uuidFromBytes(stage.random.bytes(16)),
       tap: () => {},
+      openStore: this.tiers?.store.open.bind(this.tiers.store),
       present: (broker) => (this.older.has(node) ? this.#counting(broker) : broker),
       onNodeFailure: ({ error }) => stage.fail(error),
     });

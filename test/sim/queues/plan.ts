@@ -1,6 +1,6 @@
 // test: the share groups of a run, drawn from its seed.
 import { SeededRandom } from "../../../base/virtual/seeded-random.ts";
-import { aimOf } from "../subjects.ts";
+import { takesPart } from "../subjects.ts";
 
 export const jobsTopic = "jobs";
 /** The brokers write to this one, and `run` to `jobs-dlq`. */
@@ -31,7 +31,7 @@ export interface QueuePlan {
 }
 
 export function queuePlanOf(seed: string): QueuePlan | null {
-  if (aimOf(seed) !== "queues") return null;
+  if (!takesPart(seed, "queues", false)) return null;
   const random = new SeededRandom(seed).fork("queues");
   const draw = (index: number): QueueGroupPlan => ({
     groupId: `queue-${index}`,
