@@ -454,7 +454,12 @@ export class Partition implements RoleHost {
     const { log } = this;
     const pointer = this.#pointer;
     const from = pointer && divergenceFromRemote(log, pointer);
-    if (pointer === null || from === null) return true;
+    if (pointer === null) return true;
+    if (from === null) {
+      // Only committed records are uploaded, and the stored high watermark lags.
+      this.#highWatermark = Math.max(this.#highWatermark, Math.min(pointer.end, log.end));
+      return true;
+    }
     try {
       const isCommitted = from < Math.max(this.#highWatermark, log.recoveryPoint ?? 0);
       if (from < log.end && isCommitted && !this.context.keepTail(this.id, { from, isCommitted }))

@@ -6,35 +6,19 @@ import type { TieringDeps } from "./deps.ts";
 import { DownloadMemory } from "./download-memory.ts";
 import { LostObjectError, type Search } from "./history.ts";
 import { type PlacedChunk, parseKey, type Trailer } from "./objects.ts";
+import { Pace } from "./pace.ts";
 import { StoreLink } from "./store-link.ts";
 
 const MiB = 1024 * 1024;
 /** Nearly every trailer is smaller, so one request brings it. */
 const tailBytesGuess = 32 * 1024;
 
-/** Spaces out transfers so that they keep to a rate. */
-class Pace {
-  #nextMs = 0;
-
-  /** How long a transfer would have to wait. */
-  delayMs(nowMs: number): number {
-    return Math.max(0, this.#nextMs - nowMs);
-  }
-
-  /** Returns how long this transfer must wait. */
-  take(bytes: number, bytesPerSecond: number, nowMs: number): number {
-    const delayMs = this.delayMs(nowMs);
-    this.#nextMs = nowMs + delayMs + Math.floor((1_000 * bytes) / bytesPerSecond);
-    return delayMs;
-  }
-}
-
 export class Bucket {
   readonly deps: TieringDeps;
   readonly link: StoreLink;
   readonly memory: DownloadMemory;
-  readonly uploads = new Pace();
-  readonly downloads = new Pace();
+  readonly uploads: Pace;
+  readonly downloads: Pace;
   /** An upload is held in memory, so the sizes follow the memory budget. */
   readonly objectBytes: number;
   readonly chunkBytes: number;
@@ -49,6 +33,8 @@ export class Bucket {
     this.deps = deps;
     this.link = new StoreLink(deps);
     this.memory = new DownloadMemory(of.remote, bytes / 4);
+    this.uploads = new Pace(deps.clock, () => deps.settings().uploadBytesPerSecond);
+    this.downloads = new Pace(deps.clock, () => deps.settings().downloadBytesPerSecond);
     this.uploadBytesMax = bytes / 8;
     this.objectBytes = Math.ceil(Math.min(16 * MiB, bytes / 16));
     this.chunkBytes = Math.ceil(Math.min(MiB, this.objectBytes / 4));

@@ -4,6 +4,9 @@ import type { RetentionLimits } from "../log/replica-log.ts";
 import type { TierPointer } from "../metadata/tiers.ts";
 import { parseKey, type Span, type Trailer } from "./objects.ts";
 
+/** Above every real level, so such a span is never merged. */
+const unknownLevel = 99;
+
 /** An object is missing or damaged, so that the offsets below `end` cannot all be read. */
 export class LostObjectError extends Error {
   override readonly name = "LostObjectError";
@@ -26,7 +29,7 @@ export function rootOf(pointer: TierPointer): Span {
 }
 
 /** The spans that make up a larger one. If its last object is lost, the one before it lists the others. */
-export function* partsOf(span: Span): Search<Span[]> {
+function* partsOf(span: Span): Search<Span[]> {
   try {
     return partsIn(yield span.key, span.base, span.end);
   } catch (error) {
@@ -34,6 +37,17 @@ export function* partsOf(span: Span): Search<Span[]> {
     const lost = { ...span, base: parseKey(span.key)!.base, level: 0 };
     if (lost.base <= span.base) return [lost];
     return [...partsIn(yield span.previousKey, span.base, lost.base), lost];
+  }
+}
+
+/** The spans for the next trailer. Lost objects do not stop uploads, and can be read once they are back. */
+export function* historyOf(pointer: TierPointer): Search<Span[]> {
+  if (pointer.key === "") return [];
+  try {
+    return yield* partsOf(rootOf(pointer));
+  } catch (error) {
+    if (!(error instanceof LostObjectError)) throw error;
+    return [{ ...rootOf(pointer), level: unknownLevel }];
   }
 }
 

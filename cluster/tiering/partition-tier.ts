@@ -9,7 +9,7 @@ import type { Partition } from "../replication/partition.ts";
 import type { RemoteBatches, RemoteLog } from "../replication/remote-log.ts";
 import type { Bucket } from "./bucket.ts";
 import type { TierSettings } from "./deps.ts";
-import { isExpired, isSurplus, type LostObjectError, oldestKept, type RetentionFacts } from "./history.ts";
+import { isExpired, isSurplus, LostObjectError, oldestKept, type RetentionFacts } from "./history.ts";
 import { parseKey, type Span } from "./objects.ts";
 import { RemoteReader } from "./remote-reader.ts";
 import { UploadBacklog } from "./upload-backlog.ts";
@@ -17,6 +17,7 @@ import { compareWithStore, uploadObject } from "./uploads.ts";
 
 /** A lost object is reported for this long after it was last needed. */
 const lossLifeMs = 600_000;
+const compareAgainMs = 30_000;
 
 export interface TierStatus {
   readonly state: "uploading" | "read-only";
@@ -52,7 +53,8 @@ export class PartitionTier implements RemoteLog {
   readonly #reader: RemoteReader;
   readonly #backlog: UploadBacklog;
   readonly #ended = new AbortController();
-  #isCompared = false;
+  /** When the store was last compared with the metadata. Nothing is written or deleted before that. */
+  #comparedMs: number | null = null;
   /** The limits of a retention check that has yet to look at the objects. */
   #dueRetention: RetentionLimits | null = null;
   /** The first object at or after `start`. Knowing it saves most retention checks their requests. */
@@ -134,7 +136,7 @@ export class PartitionTier implements RemoteLog {
 
   get loss(): Loss | null {
     const { start, end } = this.pointer;
-    if (this.#isCompared && end < this.localStart)
+    if (this.#comparedMs !== null && end < this.localStart)
       return { end: this.localStart, reason: `offsets ${end} to ${this.localStart - 1} are in neither tier` };
     const lost = this.#lost;
     return lost !== null && lost.end > start && this.#nowMs - lost.atMs < lossLifeMs ? lost : null;
@@ -144,6 +146,10 @@ export class PartitionTier implements RemoteLog {
     if (end > this.pointer.start && this.loss?.reason !== reason)
       this.#bucket.deps.log.error({ ...this.partition.id, reason }, "tiered records cannot be read");
     this.#lost = { end, reason, atMs: this.#nowMs };
+  }
+
+  chunkLoaded(base: number, end: number): void {
+    if (this.#lost !== null && base < this.#lost.end && this.#lost.end <= end) this.#lost = null;
   }
 
   /** For `retentionUsed`. It assumes that the remote records were written at a steady rate. */
@@ -268,10 +274,11 @@ export class PartitionTier implements RemoteLog {
   *jobs(): Generator<TierJob> {
     const { link, deps } = this.#bucket;
     if (!link.hasMarker) return;
-    if (!this.#isCompared) {
+    // An operator may put back the objects that are missing before the local log.
+    const hasGap = this.pointer.end < this.localStart;
+    if (this.#comparedMs === null || (hasGap && this.#nowMs - this.#comparedMs >= compareAgainMs))
       yield { kind: "compare", bytes: 0, run: () => this.#compare() };
-      return;
-    }
+    if (this.#comparedMs === null) return;
     const limits = this.#dueRetention;
     if (limits !== null) yield { kind: "retention", bytes: 0, run: () => this.#expireObjects(limits) };
     const sweep = this.#nextSweep;
@@ -291,7 +298,7 @@ export class PartitionTier implements RemoteLog {
         "tiered storage is ahead of the cluster's metadata",
       );
     }
-    this.#isCompared = true;
+    this.#comparedMs = this.#nowMs;
   }
 
   /** 0 unless an upload is due. */
@@ -317,8 +324,14 @@ export class PartitionTier implements RemoteLog {
     const object = await this.#bucket.search(prefix, oldestKept(pointer, this.#factsOf(limits)));
     if (object === null) return await this.raiseStart(pointer.end);
     const start = Math.max(pointer.start, object.base);
-    const { chunks } = await this.#bucket.trailer(prefix, object.key);
-    const startPosition = chunks.reduce((position, [, bytes]) => position - bytes, object.endPosition);
+    const startPosition = await this.#bucket.trailer(prefix, object.key).then(
+      ({ chunks }) => chunks.reduce((position, [, bytes]) => position - bytes, object.endPosition),
+      (error: unknown) => {
+        if (!(error instanceof LostObjectError)) throw error;
+        this.objectLost(error);
+        return 0;
+      },
+    );
     if (start > pointer.start || startPosition > pointer.startPosition)
       await this.#commit({ kind: "start", start, startPosition });
     this.#oldest = { start, object };

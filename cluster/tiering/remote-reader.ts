@@ -27,7 +27,9 @@ export interface ReadPartition {
   readonly pointer: TierPointer;
   readonly localStart: number;
   readonly isActive: boolean;
+  readonly signal: AbortSignal;
   objectLost(error: LostObjectError): void;
+  chunkLoaded(base: number, end: number): void;
 }
 
 interface LoadedChunk extends HeldChunk {
@@ -139,7 +141,7 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
     if (count === 0 || bytes + count * chunkBytes > wanted * chunkBytes) return;
     if (offset >= Math.min(this.#partition.localStart, this.#partition.pointer.end)) return;
     // Under a rate limit, readers that have nothing come first.
-    if (downloads.delayMs(this.#nowMs) > 0 || !memory.tryReserve(count * chunkBytes)) return;
+    if (downloads.isBehind || !memory.tryReserve(count * chunkBytes)) return;
     this.#download(offset, count, () => this.#readAhead(read));
   }
 
@@ -164,7 +166,7 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
     const loaded = this.#withMemory(count, onPlaced !== undefined, load);
     void this.#settle(loaded, download.error, (failure) => {
       if (failure === null) this.#downloads.delete(download);
-      else download.error = failure;
+      else Object.assign(download, { error: failure, end: from + 1 });
     });
     return download;
   }
@@ -180,15 +182,14 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
   }
 
   async #loadChunks({ key }: Trailer, chunks: readonly PlacedChunk[]): Promise<Uint8Array[]> {
-    const { deps, downloads } = this.#bucket;
     const bytes = chunks.reduce((sum, one) => sum + one.bytes, 0);
-    const delayMs = downloads.take(bytes, deps.settings().downloadBytesPerSecond, this.#nowMs);
-    if (delayMs > 0) await sleep(deps.clock, delayMs);
+    await this.#bucket.downloads.take(bytes, this.#partition.signal);
     return await this.#bucket.chunks(key, chunks);
   }
 
   #hold({ base, end }: PlacedChunk, batches: Uint8Array, trailer: Trailer): void {
     if (!this.#partition.isActive || holding(this.#chunks, end - 1) !== undefined) return;
+    this.#partition.chunkLoaded(base, end);
     const aborted = trailer.aborted.filter(([, first, marker]) => first < end && marker >= base);
     const times = { loadedMs: this.#nowMs, usedMs: this.#nowMs };
     const drop = (): void => void this.#chunks.delete(chunk);

@@ -23,11 +23,19 @@ const content = Buffer.from("Ottla's brokers look for this object to verify that
 
 type Operation = "put" | "get" | "list" | "delete";
 
+interface Call {
+  readonly operation: Operation;
+  readonly isForMarker?: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
 interface Failure {
   readonly message: string;
   readonly sinceMs: number;
   readonly lastMs: number;
   readonly isReported: boolean;
+  /** A store can take markers and yet refuse records, so only a call for records clears this failure. */
+  readonly concernsRecords: boolean;
 }
 
 export class StoreLink {
@@ -71,6 +79,10 @@ export class StoreLink {
     return this.#foundMarker !== "" && this.#foundMarker === this.#deps.image().storeMarker.name;
   }
 
+  get markerUrl(): string {
+    return this.url + this.#markerKey(this.#deps.image().storeMarker.name);
+  }
+
   /** An error that needs an operator; null if there is none. */
   get failure(): string | null {
     const nowMs = this.#deps.clock.monotonicMs();
@@ -86,7 +98,9 @@ export class StoreLink {
 
   async put(key: string, parts: readonly Uint8Array[], signal?: AbortSignal): Promise<void> {
     try {
-      await this.#call("put", signal, (store) => store.put(key, parts, signal));
+      await this.#call({ operation: "put", signal, isForMarker: parts[0] === content }, (store) =>
+        store.put(key, parts, signal),
+      );
     } catch (error) {
       // No partition reads an object from the disk until a small write has succeeded.
       if (signal?.aborted !== true) this.#canWrite = false;
@@ -96,7 +110,7 @@ export class StoreLink {
   }
 
   async getRange(key: string, range: ByteRange): Promise<Uint8Array | null> {
-    const bytes = await this.#call("get", undefined, (store) => store.getRange(key, range));
+    const bytes = await this.#call({ operation: "get" }, (store) => store.getRange(key, range));
     this.#metrics.downloaded.add(bytes?.length ?? 0);
     return bytes;
   }
@@ -105,7 +119,7 @@ export class StoreLink {
   async *list(query: Omit<ListQuery, "cursor">): AsyncGenerator<string[]> {
     let cursor: string | undefined;
     do {
-      const page = await this.#call("list", undefined, (store) => store.list({ ...query, cursor }));
+      const page = await this.#call({ operation: "list" }, (store) => store.list({ ...query, cursor }));
       yield page.objects.map(({ key }) => key);
       cursor = page.cursor ?? undefined;
     } while (cursor !== undefined);
@@ -113,30 +127,28 @@ export class StoreLink {
 
   async delete(keys: readonly string[]): Promise<void> {
     for (let at = 0; at < keys.length; at += 1_000)
-      await this.#call("delete", undefined, (store) => store.delete(keys.slice(at, at + 1_000)));
+      await this.#call({ operation: "delete" }, (store) => store.delete(keys.slice(at, at + 1_000)));
   }
 
-  async #call<T>(
-    operation: Operation,
-    signal: AbortSignal | undefined,
-    run: (store: ObjectStore) => Promise<T>,
-  ): Promise<T> {
+  async #call<T>(call: Call, run: (store: ObjectStore) => Promise<T>): Promise<T> {
+    const { operation, isForMarker, signal } = call;
     if (this.#store === null) throw new StoreError("ottla.remote.url is not set.", { isTransient: false });
     const startMs = this.#deps.clock.monotonicMs();
     this.#metrics.requests.add(1, { operation });
     try {
       const result = await run(this.#store);
-      if (this.#failures.get(operation)?.isReported)
-        this.#deps.log.info({ operation }, "the store works again");
+      const failure = this.#failures.get(operation);
+      if (isForMarker && failure?.concernsRecords) return result;
+      if (failure?.isReported) this.#deps.log.info({ operation }, "the store works again");
       this.#failures.delete(operation);
       return result;
     } catch (error) {
-      if (signal?.aborted !== true) this.#failed(operation, error, startMs);
+      if (signal?.aborted !== true) this.#failed(call, error, startMs);
       throw error;
     }
   }
 
-  #failed(operation: Operation, error: unknown, startMs: number): void {
+  #failed({ operation, isForMarker }: Call, error: unknown, startMs: number): void {
     const lastMs = this.#deps.clock.monotonicMs();
     const known = this.#failures.get(operation);
     const before = known !== undefined && lastMs - known.lastMs < forgetMs ? known : undefined;
@@ -146,7 +158,8 @@ export class StoreLink {
     const message = messageOf(error);
     if (isReported && !before?.isReported)
       this.#deps.log.error({ error: message }, "tiered storage has failed");
-    this.#failures.set(operation, { message, sinceMs, lastMs, isReported });
+    const concernsRecords = !isForMarker && (operation === "put" || !isTransient);
+    this.#failures.set(operation, { message, sinceMs, lastMs, isReported, concernsRecords });
     this.#metrics.errors.add(1, { operation });
   }
 
@@ -156,12 +169,13 @@ export class StoreLink {
   async requireMarker(): Promise<void> {
     const { name } = this.#deps.image().storeMarker;
     if (await this.#findMarker(name)) return;
-    throw new StoreError(`${this.url} lacks ${this.#markerKey(name)}.`, { isTransient: false });
+    throw new StoreError(`${this.markerUrl} is missing.`, { isTransient: false });
   }
 
   async #findMarker(name: string): Promise<boolean> {
     const key = this.#markerKey(name);
-    const isFound = name !== "" && (await this.#call("get", undefined, (store) => store.get(key))) !== null;
+    const call = { operation: "get", isForMarker: true } as const;
+    const isFound = name !== "" && (await this.#call(call, (store) => store.get(key))) !== null;
     const isMissing = !isFound && name !== "" && name === this.#deps.image().storeMarker.name;
     if (isMissing && !this.isMarkerMissing)
       this.#deps.log.error({ url: this.url, key }, "the store lacks the cluster's marker; is it shared?");
@@ -180,8 +194,8 @@ export class StoreLink {
     if (this.#store === null || this.#isChecking || metadataVersionOf(image()) < requiredVersion.tiering)
       return;
     const isWell = this.isUsable && image().storeMarker.foundBy.includes(broker.epoch);
-    if (nowMs - this.#checkedMs < (isWell && !this.#failures.has("get") ? checkEveryMs : checkAgainMs))
-      return;
+    const isDoubted = this.#failures.get("get")?.concernsRecords === false;
+    if (nowMs - this.#checkedMs < (isWell && !isDoubted ? checkEveryMs : checkAgainMs)) return;
     this.#isChecking = true;
     this.#checkedMs = nowMs;
     void this.#check()

@@ -58,7 +58,7 @@ export class Tiering implements RemoteTiers {
     this.#observe();
   }
 
-  get link(): Pick<StoreLink, "url" | "failure" | "isMarkerMissing"> {
+  get link(): Pick<StoreLink, "url" | "markerUrl" | "failure" | "isMarkerMissing"> {
     return this.#bucket.link;
   }
 

@@ -1,12 +1,11 @@
 // shell: a leader's writes to the store: the upload of the next object, and the comparison of the store with
 // the metadata that comes before the first one.
-import { sleep } from "../../base/with-timeout.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import type { ReplicaLog } from "../log/replica-log.ts";
 import { emptyPointer, type PointerChange, type TierPointer } from "../metadata/tiers.ts";
 import { remoteEpochAt } from "../replication/remote-log.ts";
 import type { Bucket } from "./bucket.ts";
-import { LostObjectError, partsOf, rootOf } from "./history.ts";
+import { historyOf, LostObjectError } from "./history.ts";
 import { keysFrom, ObjectDraft, parseKey } from "./objects.ts";
 
 export interface UploadPartition {
@@ -28,8 +27,8 @@ export async function uploadObject(
   upTo: number,
 ): Promise<PointerChange> {
   const { prefix, topicName: topic, log, pointer, signal } = partition;
-  const { clock, codecs, random, settings } = bucket.deps;
-  const history = pointer.key === "" ? [] : await bucket.search(prefix, partsOf(rootOf(pointer)));
+  const { clock, codecs, random } = bucket.deps;
+  const history = await bucket.search(prefix, historyOf(pointer));
   const draft = new ObjectDraft(codecs, pointer);
   const maxBytes = bucket.chunkBytes;
   while (draft.end < upTo && draft.bytes + maxBytes <= bucket.objectBytes) {
@@ -44,8 +43,7 @@ export async function uploadObject(
   const aborted = log.abortedTransactions({ from: pointer.end, upTo: draft.end });
   const id = Buffer.from(random.bytes(6)).toString("hex");
   const trailer = draft.seal({ prefix, topic, id, nowMs: clock.wallMs(), history, aborted });
-  const delayMs = bucket.uploads.take(draft.bytes, settings().uploadBytesPerSecond, clock.monotonicMs());
-  if (delayMs > 0) await sleep(clock, delayMs, signal);
+  await bucket.uploads.take(draft.bytes, signal);
   await bucket.link.put(trailer.key, draft.parts, signal);
   // A folder whose disk was unmounted takes writes too.
   await bucket.link.requireMarker();

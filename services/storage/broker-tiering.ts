@@ -79,7 +79,7 @@ export function createTiering(options: BrokerTieringOptions): Tiering {
 }
 
 export function* tieringProblems(tiering: Tiering, image: MetadataImage): Generator<NodeProblem> {
-  const { url, failure, isMarkerMissing } = tiering.link;
+  const { url, markerUrl, failure, isMarkerMissing } = tiering.link;
   const effect = "Uploads and reads of tiered records wait, and the disks fill";
   if (url === "" && image.tiers.size > 0) {
     const text = `it has no store, but topics are tiered. ${effect}. Set ottla.remote.url, and restart it`;
@@ -92,7 +92,7 @@ export function* tieringProblems(tiering: Tiering, image: MetadataImage): Genera
     const text =
       `its ottla.remote.url is not the store that the cluster uses. ${effect}. Give all brokers the same ` +
       "bucket, or a folder that is shared and mounted";
-    yield { kind: "remote-store-differs", text, detail: `${url} lacks the marker ${image.storeMarker.name}` };
+    yield { kind: "remote-store-differs", text, detail: `${markerUrl} is missing` };
   }
   const losses = tiering.led().flatMap(({ loss, partition: { id } }) => {
     const command = `ottla topic delete-records ${id.topicName} --partition ${id.partition}`;

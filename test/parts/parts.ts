@@ -26,7 +26,7 @@ export const componentTests: readonly string[] = [
   "services/{broker/fetch-read-ahead,peer/codec,peer/message-buffers,security/certificate-flaws}.test.ts",
   "streams/{operators/delayed-results,operators/joined-windows,queries/cluster-queries}.test.ts",
   "test/schemas/{protobuf,streams-driver,transfer}.test.ts",
-  "test/{handlers,mirror}/*.test.ts",
+  "test/{handlers,mirror,tiered}/*.test.ts",
   "test/backup/!(shop|*.process).test.ts",
   "test/broker/!(cut-off-broker).test.ts",
   "test/{console/build,contracts/network,parts/{git,main,reach,schedule},security/{metadata,quotas}}.test.ts",

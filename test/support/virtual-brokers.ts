@@ -6,7 +6,7 @@ import { VirtualBucket } from "../../base/virtual/object-store.ts";
 import { createVirtualWorld, type VirtualWorld } from "../../base/virtual/world.ts";
 import { AdminClient } from "../../client/admin/admin.ts";
 import { ProducerClient } from "../../client/producer/producer.ts";
-import { resolveConfig } from "../../services/config/node-config.ts";
+import { type NodeConfig, resolveConfig } from "../../services/config/node-config.ts";
 import { dataPath, kafkaPort, SimNode } from "../sim/sim-node.ts";
 
 type Settings = Record<string, string | number | null>;
@@ -19,6 +19,7 @@ export class VirtualBrokers {
   readonly admin: AdminClient;
   /** By ottla.remote.url. A test can put another bucket in its place while the brokers run. */
   readonly buckets = new Map<string, VirtualBucket>();
+  readonly #configOf: (id: number, changes?: Settings) => NodeConfig;
 
   /**
    * The first three brokers are the voters. Settings may differ by node; null removes one. With `onlyIds`,
@@ -58,7 +59,7 @@ export class VirtualBrokers {
     const clusterId = newId();
     const ids = Array.from({ length: count }, (_, at) => at + 1);
     const voters = ids.slice(0, 3);
-    this.nodes = ids.map((id) => {
+    this.#configOf = (id, changes = {}) => {
       const overrides = Object.entries({
         "node.id": id,
         "cluster.id": clusterId,
@@ -68,11 +69,15 @@ export class VirtualBrokers {
         "ottla.peer.listener": `${prefix}${id}:1`,
         "log.dirs": dataPath,
         ...settingsOf(id),
+        ...changes,
       }).flatMap(([name, value]) => (value === null ? [] : [`${name}=${value}`]));
+      return resolveConfig({ environment: {}, overrides });
+    };
+    this.nodes = ids.map((id) => {
       return new SimNode({
         world,
         name: `${prefix}${id}`,
-        config: resolveConfig({ environment: {}, overrides }),
+        config: this.#configOf(id),
         directoryId: newId(),
         tap: () => {},
         openStore: (node, env) => this.#storeAt(node.config.values.need("ottla.remote.url"), env),
@@ -101,6 +106,16 @@ export class VirtualBrokers {
 
   node(id: number): SimNode {
     return this.nodes[id - 1]!;
+  }
+
+  /** Kills the node if it runs, and starts it with these changes to its original settings. */
+  async restartWith(id: number, changes: Settings): Promise<void> {
+    const node = this.node(id);
+    if (node.isUp) node.crash({ kind: "process" });
+    node.config = this.#configOf(id, changes);
+    node.start();
+    await this.until("it is ready", () => node.running?.notReady().length === 0);
+    await this.world.runFor(1_000);
   }
 
   run<T>(promise: Promise<T>): Promise<T> {
