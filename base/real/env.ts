@@ -25,6 +25,9 @@ interface RealEnvOptions {
   processMetrics?: boolean;
 }
 
+/** Each uses at most five of a broker's 64 threads. */
+const folderCallsMax = 8;
+
 export function realEnv(options: RealEnvOptions = {}): Env {
   const log = realLog({
     level: options.logLevel ?? "info",
@@ -40,7 +43,7 @@ export function realEnv(options: RealEnvOptions = {}): Env {
     codecs: realCodecs,
     hashes: realHashes,
     threads: realThreads,
-    openStore: async (url) => (await import("./open-store.ts")).openStore(url),
+    openStore: async (url) => (await import("./open-store.ts")).openStore(url, folderCallsMax),
     log,
     metrics: realMetrics({ withProcess: options.processMetrics ?? true }),
     host: realHost((reason) => log.error({ reason }, "stopping this process immediately")),

@@ -9,6 +9,7 @@ import { messageOf } from "../message-of.ts";
 import { checkKey, checkPrefix, isObjectKey } from "../object-key.ts";
 import type { ByteRange, ListedObject, ListQuery, ObjectPage, ObjectStore } from "../ports/object-store.ts";
 import { StoreError } from "../store-error.ts";
+import { untilAborted } from "../with-timeout.ts";
 import { syncDirectory } from "./disk.ts";
 
 const newFolder = { recursive: true, mode: 0o700 };
@@ -16,7 +17,7 @@ const newFolder = { recursive: true, mode: 0o700 };
 const temporaryName = /^~[\da-f-]{36}\.tmp$/;
 const abandonedAfterMs = 24 * 3_600_000;
 const pageKeys = 1_000;
-const filesAtOnce = 16;
+const filesAtOnce = 5;
 
 const transientCodes = new Set(["ABORT_ERR", "EAGAIN", "EBUSY", "EMFILE", "ENFILE", "ESTALE", "ETIMEDOUT"]);
 const noAccess = "Give this user access to the folder, or run the command as its owner.";
@@ -30,15 +31,22 @@ const remedies: Readonly<Record<string, string>> = {
   ENOTDIR: "A part of the path is a file; it should be a folder.",
 };
 
-export function folderStore(path: string): ObjectStore {
+/**
+ * A call on a hung mount keeps its threads of Node's pool, even after it is aborted. So with `callsMax`,
+ * further calls wait for those to return, and the rest of the process still has threads for its disks.
+ */
+export function folderStore(path: string, callsMax = Number.POSITIVE_INFINITY): ObjectStore {
   const root = resolve(path);
   const url = root.endsWith("/") ? root : `${root}/`;
   // Only once: a root that disappears has lost the earlier objects, and the writer has to learn of that.
   let created: Promise<void> | undefined;
+  const turns = new Turns(callsMax);
+  const call = <T>(action: string, signal: AbortSignal | undefined, run: () => Promise<T>): Promise<T> =>
+    described(action, signal, () => turns.take(signal, run));
   return {
     url,
     put: (key, parts, signal) =>
-      described(`write ${url}${key}`, signal, async () => {
+      call(`write ${url}${key}`, signal, async () => {
         checkKey(key);
         created ??= createRoot(root).catch((error: unknown) => {
           created = undefined;
@@ -48,19 +56,49 @@ export function folderStore(path: string): ObjectStore {
         await put(root, key, parts, signal);
       }),
     get: (key, signal) =>
-      described(`read ${url}${key}`, signal, () => {
+      call(`read ${url}${key}`, signal, () => {
         checkKey(key);
         return readFile(join(root, key), { signal }).catch(ignoring("ENOENT", "EISDIR"));
       }),
     getRange: (key, range, signal) =>
-      described(`read ${url}${key}`, signal, () => {
+      call(`read ${url}${key}`, signal, () => {
         checkKey(key);
         return readRange(join(root, key), range).catch(ignoring("ENOENT", "EISDIR"));
       }),
-    list: (query, signal) => described(`list ${url}${query.prefix}`, signal, () => list(root, query)),
-    delete: (keys, signal) => described(`delete from ${url}`, signal, () => remove(root, keys)),
+    list: (query, signal) => call(`list ${url}${query.prefix}`, signal, () => list(root, query)),
+    delete: (keys, signal) => call(`delete from ${url}`, signal, () => remove(root, keys)),
     close() {},
   };
+}
+
+class Turns {
+  #free: number;
+  readonly #waiting = new Set<() => void>();
+
+  constructor(count: number) {
+    this.#free = count;
+  }
+
+  async take<T>(signal: AbortSignal | undefined, run: () => Promise<T>): Promise<T> {
+    if (this.#free > 0) this.#free--;
+    else {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      this.#waiting.add(resolve);
+      await untilAborted(signal, promise, () => {
+        if (this.#waiting.delete(resolve)) throw signal!.reason;
+      });
+    }
+    try {
+      return await run();
+    } finally {
+      const [next] = this.#waiting;
+      if (next === undefined) this.#free++;
+      else {
+        this.#waiting.delete(next);
+        next();
+      }
+    }
+  }
 }
 
 async function createRoot(root: string): Promise<void> {

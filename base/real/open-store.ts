@@ -8,11 +8,11 @@ import { s3Store } from "./s3-store.ts";
  * Takes `s3://bucket[/prefix]`, `file:///path` or a folder's path. It neither creates nor contacts the store.
  * A bad URL throws an error with `exitCode` 2, which does not quote it, because it may hold a secret.
  */
-export async function openStore(url: string): Promise<ObjectStore> {
+export async function openStore(url: string, folderCallsMax?: number): Promise<ObjectStore> {
   if (url.trim() === "") throw badUrl("is empty");
   // One letter is a Windows drive. A mistyped URL, such as s3:/bucket, must not become a folder.
   const scheme = /^\s*([a-z][a-z\d+.-]+):/i.exec(url)?.[1]?.toLowerCase();
-  if (scheme === undefined) return folderStore(url);
+  if (scheme === undefined) return folderStore(url, folderCallsMax);
   if (scheme !== "s3" && scheme !== "file") {
     const hint = scheme.startsWith("http") ? " Put an S3 server's address in AWS_ENDPOINT_URL." : "";
     throw badUrl("has an unsupported scheme", hint);
@@ -20,7 +20,7 @@ export async function openStore(url: string): Promise<ObjectStore> {
   if (/[?#]/.test(url)) throw badUrl("has a query or a fragment");
   if (scheme === "file") {
     try {
-      if (/^file:\/\//i.test(url)) return folderStore(fileURLToPath(url));
+      if (/^file:\/\//i.test(url)) return folderStore(fileURLToPath(url), folderCallsMax);
     } catch {}
     throw badUrl("does not name an absolute path on this machine");
   }

@@ -1,6 +1,6 @@
 // test: what every ObjectStore must do.
 import { expect, it } from "vitest";
-import type { ObjectStore } from "../../base/ports/object-store.ts";
+import type { ByteRange, ObjectStore } from "../../base/ports/object-store.ts";
 import { listAll } from "../../base/retrying-store.ts";
 
 export interface StoreUnderTest {
@@ -49,6 +49,16 @@ export function objectStoreContract(create: () => Promise<StoreUnderTest>): void
     const objects = [];
     for await (const object of listAll(store, "a/")) objects.push(object);
     expect(objects.map(({ bytes }) => bytes)).toEqual([0, 4_498_500, 0]);
+  });
+
+  test("reads ranges, which end with the object", async (store) => {
+    await store.put("a/b", bytesOf("0123456789"));
+    const read = async (range: ByteRange): Promise<string> =>
+      `${Buffer.from((await store.getRange("a/b", range))!)}`;
+    expect([await read({ last: 3 }), await read({ last: 50 })]).toEqual(["789", "0123456789"]);
+    const texts = await Promise.all([0, 8, 10, 30].map((position) => read({ position, length: 4 })));
+    expect(texts).toEqual(["0123", "89", "", ""]);
+    expect(await store.getRange("a/missing", { last: 1 })).toBeNull();
   });
 
   test("allows repeated calls, and shares no bytes with the caller", async (store) => {

@@ -1,4 +1,5 @@
 // test: the ObjectStore contract in a folder and in the simulated bucket, and what is special about each.
+import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -49,6 +50,24 @@ describe("a folder", () => {
     await store.put("a/b", []);
     const modes = ["", "a", "a/b"].map((name) => fs.statSync(join(root, name)).mode & 0o777);
     expect(modes).toEqual([0o700, 0o700, 0o600]);
+  });
+
+  it("starts no call while the allowed number hang, even if those were aborted", async () => {
+    const { root } = inFolder();
+    const store = folderStore(root, 1);
+    await store.put("a", bytesOf("one"));
+    // Opening a named pipe blocks a thread, as a hung mount does.
+    execFileSync("mkfifo", [join(root, "hung")]);
+    const first = new AbortController();
+    const second = new AbortController();
+    const hung = store.getRange("hung", { last: 1 }, first.signal);
+    const givenUp = store.put("b", [], second.signal);
+    const waiting = textOf(store, "a");
+    for (const one of [first, second]) one.abort();
+    await expect(givenUp).rejects.toMatchObject(transient);
+    fs.closeSync(fs.openSync(join(root, "hung"), "w"));
+    await hung;
+    expect([await waiting, await keysOf(store)]).toEqual(["one", ["a"]]);
   });
 
   it("sorts a folder where its keys belong", async () => {
