@@ -214,7 +214,10 @@ export class StoreLink {
     if (!isFound) {
       if (name !== "" && (!this.#mayReplaceMarker || image().tiers.values().some(hasObjects))) return;
       const own = Buffer.from(random.bytes(8)).toString("hex");
-      await this.put(this.#markerKey(own), [content]);
+      const key = this.#markerKey(own);
+      // Some servers answer a write to a missing bucket with "access denied", or create the bucket.
+      await this.#call({ operation: "get", isForMarker: true }, (store) => store.get(key));
+      await this.put(key, [content]);
       if (name !== "") this.#mayReplaceMarker = false;
       // If another broker was first, the next check looks for its marker.
       this.#checkedMs = Number.NEGATIVE_INFINITY;

@@ -211,7 +211,10 @@ export class TopicConfigs {
       segmentMs: this.#segmentMs(topicName),
       indexIntervalBytes: this.value(topicName, "index.interval.bytes"),
       indexBytesMax: this.value(topicName, "segment.index.bytes"),
-      fileDeleteDelayMs: this.value(topicName, "file.delete.delay.ms"),
+      // For a tiered topic, the delay applies to its objects. Its uploaded segments would only fill the disk.
+      fileDeleteDelayMs: isTiered(this.#image(), topicName)
+        ? 0
+        : this.value(topicName, "file.delete.delay.ms"),
       maxMessageBytes: this.#maxMessageBytes(topicName),
       producerExpirationMs: this.#config.producerExpirationMs,
       isCreatedLazily: true,

@@ -166,7 +166,12 @@ const topicSettingList = [
     null,
     "The fraction of a log that must be uncompacted before it is compacted again.",
   ),
-  setting("file.delete.delay.ms", long(0), null, "How long the file of a removed segment is kept, in ms."),
+  setting(
+    "file.delete.delay.ms",
+    long(0),
+    null,
+    "How long the file of a removed segment is kept, in ms. In a tiered topic, it applies to objects instead.",
+  ),
   withoutEffect("flush.messages", long(1), null, flush),
   withoutEffect("flush.ms", long(0), "9223372036854775807", flush),
   withoutEffect("preallocate", boolean, null, preallocation),
