@@ -137,7 +137,6 @@ export class Faults {
     for (const timer of this.#timers) timer.cancel();
     this.#timers.clear();
     this.#absent = null;
-    this.#held.clear();
     const { cluster } = this.#options;
     cluster.world.fabric.healAll();
     this.outages.finishMoves();
@@ -148,7 +147,7 @@ export class Faults {
       if (node.isUp && (this.faultyDisks.has(node.id) || this.brokenDirectories.has(node.id))) {
         node.crash({ kind: this.#options.plan.flushPolicy === "durable" ? "power" : "process" });
       }
-      if (!node.isUp) node.start();
+      if (!node.isUp && !this.#held.has(node)) node.start();
     }
   }
 
@@ -330,7 +329,7 @@ export class Faults {
     };
   }
 
-  /** Kills the node, which stays down until the returned function is called. Several can be held. */
+  /** Kills the node, which stays down until the returned function is called, even after `heal`. */
   holdDown(node: SimNode): () => void {
     this.#held.add(node);
     if (node.isUp) node.crash({ kind: "process" });

@@ -104,16 +104,29 @@ export function planOf(seed: string): Plan {
   };
 }
 
+/** Enough to keep some objects, and little enough to delete some. */
+const tieredRetentions: readonly RetentionPlan[] = [
+  { limit: "retention.bytes", value: 4_000 },
+  { limit: "retention.bytes", value: 12_000 },
+  { limit: "retention.ms", value: 1_500 },
+  { limit: "retention.ms", value: 4_000 },
+];
+
 /** The other loads are light, because their records only have to fill a few objects. */
 function withTiers(plan: Plan, tiered: TieredPlan): Plan {
-  const light = { writers: [1], copies: 0, accounts: 0, isCompacted: false };
+  const light = { writers: [1], copies: 0, accounts: 0 };
+  const brokers = Math.min(4, plan.brokers);
   return {
     ...plan,
+    brokers,
+    machines: brokers,
     partitions: Math.min(2, plan.partitions),
-    settings: { ...plan.settings, ...tiered.settings },
+    settings: { ...plan.settings, ...tiered.settings, ...queuePlanOf(plan.seed)?.settings },
+    retention: plan.retention && new SeededRandom(plan.seed).fork("tiered retention").pick(tieredRetentions),
     transactions: plan.transactions && { ...plan.transactions, ...light },
-    load: { ...plan.load, producers: 1, acksOneProducers: 0, everyMs: 40, valueBytes: 600 },
+    load: { ...plan.load, producers: 1, acksOneProducers: 0, everyMs: 50, valueBytes: 800 },
     faultEveryMs: Math.max(800, plan.faultEveryMs),
+    faultsForMs: 9_000,
   };
 }
 
@@ -379,7 +392,7 @@ export interface RetentionPlan {
 
 function retentionPlanOf(seed: string): RetentionPlan | null {
   const random = new SeededRandom(seed).fork("aging");
-  if (!takesPart(seed, null, random.chance(0.4))) return null;
+  if (!takesPart(seed, null, random.chance(aimOf(seed) === "tiered" ? 0.6 : 0.4))) return null;
   return random.chance(0.5)
     ? { limit: "retention.bytes", value: random.pick([0, 20_000, 60_000]) }
     : { limit: "retention.ms", value: random.pick([500, 2_000, 5_000]) };

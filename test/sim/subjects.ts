@@ -199,15 +199,8 @@ export function takesPart(seed: string, aim: Aim | null, byChance: boolean): boo
 /** Transactions and share groups are costly, so a `tiered-` seed has at most one of the two. */
 function tieredLoadsOf(seed: string): (Aim | null)[] {
   const random = new SeededRandom(seed).fork("tiered loads");
-  const costly = random.pick([
-    null,
-    null,
-    null,
-    "transactions",
-    "transactions",
-    "transactions",
-    "queues",
-  ] as const);
+  const drawn = random.float();
+  const costly = drawn < 5 / 9 ? null : drawn < 8 / 9 ? "transactions" : "queues";
   return [costly, random.chance(0.35) ? "moves" : null];
 }
 

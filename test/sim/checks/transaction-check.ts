@@ -72,7 +72,9 @@ export class TransactionCheck {
     const lastStable = partition.log.lastStableOffset(highWatermark);
     const { checks } = this.#view;
     const where = `${log.name} on ${node.name} (${partition.role}) with high watermark ${highWatermark}`;
-    const expected = log.lastStableOffset(highWatermark);
+    // A tiered transaction has ended, but a follower may not know yet that its marker is committed.
+    const least = this.#view.plan.tiered === null ? 0 : partition.log.startOffset;
+    const expected = Math.max(least, log.lastStableOffset(highWatermark));
     checks.hold(
       "transactions: the last stable offset is where the first open transaction begins",
       lastStable === expected || lastStable === this.#lastStableOnDisk(node, log, highWatermark),

@@ -130,8 +130,8 @@ export class BucketCheck {
         text,
       );
       const batches = batchesIn(object!, name.end);
-      const adjoins =
-        name.base === log.end || (name.base > log.end && name.base <= start) || name.base === next;
+      // The start may have passed the beginning of the object during its upload.
+      const adjoins = name.base === Math.max(log.end, log.objects.at(-1)?.end ?? 0) || name.base <= start;
       checks.hold("tiered: objects adjoin", adjoins && batches.at(-1)?.end === name.end, text);
       log.objects.push({ key: full, end: name.end });
       log.batches.push(...batches);
@@ -181,13 +181,13 @@ export class BucketCheck {
   }
 
   /** The objects that are due for deletion, and still there. */
-  leftovers(): string[] {
+  leftovers(includesRetired = true): string[] {
     return [...this.#deps.store.bucket.objects.keys()].filter((key) => {
       const name = nameOf(key);
       if (name === null || this.#foreign.includes(key)) return false;
       const tier = `${name.topicId}.${name.tierId}`;
       const start = this.logs.get(`${tier}/${name.partition}`)?.start ?? 0;
-      return this.#isRetired.get(tier) === true || name.end <= start;
+      return this.#isRetired.get(tier) ? includesRetired : name.end <= start;
     });
   }
 

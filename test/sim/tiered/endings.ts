@@ -65,6 +65,6 @@ export async function catchUp(load: TieredLoad): Promise<void> {
 }
 
 export async function emptyBucket({ deps }: TieredLoad): Promise<void> {
-  const leftovers = (): string[] => deps.tiers.bucket.leftovers();
+  const leftovers = (): string[] => deps.tiers.bucket.leftovers(deps.plan.awaitsRetired);
   await until(deps, "tiered: deleted records leave the bucket", leftovers, sweptWithinMs);
 }

@@ -110,7 +110,6 @@ export class TieredLoad {
     ]);
   }
 
-  /** Call this before the other faults end, which restarts the brokers that are down. */
   heal(): void {
     this.unclean?.heal();
     this.bucketFaults.heal();

@@ -25,6 +25,8 @@ export interface TieredPlan {
   readonly hasSwitches: boolean;
   /** Topics are written, and then deleted or switched off together with their history. */
   readonly hasRetirements: boolean;
+  /** The run lasts until retired tiers are deleted, which takes over a minute of virtual time. */
+  readonly awaitsRetired: boolean;
   readonly hasUncleanElections: boolean;
   /** The bucket is still down while the cluster recovers from the other faults. */
   readonly endsWithOutage: boolean;
@@ -34,17 +36,20 @@ export function tieredPlanOf(seed: string): TieredPlan | null {
   if (aimOf(seed) !== "tiered") return null;
   const random = new SeededRandom(seed).fork("tiers");
   // A request without a response costs 20 s of virtual time.
-  const loses = random.chance(0.25);
+  const loses = random.chance(0.15);
+  const hasRetirements = random.chance(0.25);
   const failing = (): number => random.pick([0, 0, 0.02, 0.1]);
   const losing = (): number => (loses ? random.pick([0.003, 0.02]) : 0);
   return {
     settings: {
       "ottla.remote.url": remoteUrl,
-      "ottla.remote.upload.interval.ms": String(random.pick([100, 100, 1_000, 2_500])),
+      "ottla.remote.upload.interval.ms": String(random.pick([0, 0, 0, 500, 1_500])),
+      // The small budgets give objects several chunks, and make downloads wait for memory.
+      "ottla.memory.budget.bytes": String(random.pick([2 ** 17, 2 ** 17, 2 ** 19, 2 ** 28])),
     },
     topicSettings: {
       "remote.storage.enable": "true",
-      "segment.bytes": String(random.pick([600, 2_000, 6_000])),
+      "segment.bytes": String(random.pick([1_000, 2_000, 5_000])),
       "file.delete.delay.ms": String(deleteDelayMs),
       ...random.pick<Record<string, string>>([
         { "local.retention.bytes": "0" },
@@ -56,7 +61,8 @@ export function tieredPlanOf(seed: string): TieredPlan | null {
     troubles: bucketTroubles.filter(() => random.chance(0.35)),
     lockedOutMs: random.chance(0.15) ? random.between(3_000, 7_000) : 0,
     hasSwitches: random.chance(0.35),
-    hasRetirements: random.chance(0.25),
+    hasRetirements,
+    awaitsRetired: hasRetirements && random.chance(0.4),
     hasUncleanElections: random.chance(0.3),
     endsWithOutage: random.chance(0.3),
   };

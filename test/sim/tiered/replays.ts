@@ -63,9 +63,10 @@ export class Replays {
 
   async #repeat(what: string, run: (target: Target) => Promise<void>): Promise<void> {
     const { env, random, onViolation, onUnexpectedError } = this.#deps;
-    for (; !this.#isOver; await sleep(env.clock, random.between(50, 400))) {
+    for (; !this.#isOver; await sleep(env.clock, random.between(20, 200))) {
       const target = this.#pickTarget();
       if (target.start() >= (target.batches.at(-1)?.end ?? 0)) continue;
+      if (this.#localStart(target) <= target.start() && random.chance(0.8)) continue;
       await run(target).catch((error: unknown) => {
         const isUnavailable = error instanceof BrokerError && error.errorName === "REPLICA_NOT_AVAILABLE";
         if (error instanceof Violation) onViolation(error);
@@ -83,8 +84,13 @@ export class Replays {
     return { topic, partition, batches, start: () => tiers.startOf(topicId, partition) };
   }
 
-  #pickOffset({ batches, start }: Target): number {
-    return start() + this.#deps.random.below(batches.at(-1)!.end - start());
+  /** Mostly a remote one, if there is any. */
+  #pickOffset(target: Target): number {
+    const { random } = this.#deps;
+    const start = target.start();
+    const localStart = this.#localStart(target);
+    const end = localStart > start && random.chance(0.9) ? localStart : target.batches.at(-1)!.end;
+    return start + random.below(end - start);
   }
 
   #localStart({ topic, partition }: Target): number {
@@ -113,7 +119,7 @@ export class Replays {
     });
     this.#consumer = consumer;
     // A partition may stay unreadable for as long as the faults last.
-    const timer = env.clock.after(3_000, () => void consumer.close());
+    const timer = env.clock.after(1_500, () => void consumer.close());
     const localStart = this.#localStart(target);
     try {
       await consumer.assign([{ topic, partition, from: { offset: next } }]);

@@ -38,6 +38,7 @@ export class UncleanElections {
     this.#running = Promise.all([this.#write(), this.#provoke()]);
   }
 
+  /** The round that is in progress continues. */
   heal(): void {
     this.#isCalm = true;
   }
@@ -64,14 +65,14 @@ export class UncleanElections {
     const { cluster } = view;
     const random = this.#random;
     const waitFor = async (holds: () => boolean, ms: number): Promise<boolean> => {
-      for (let leftMs = ms; leftMs > 0 && !this.#isCalm; leftMs -= 50) {
+      for (let leftMs = ms; leftMs > 0; leftMs -= 50) {
         if (holds()) return true;
         await sleep(env.clock, 50);
       }
       return false;
     };
     while (!this.#isCalm) {
-      await sleep(env.clock, random.between(100, 1_500));
+      await sleep(env.clock, random.between(100, 800));
       const { topicId, leader, isr } = this.#partition;
       if (this.#isCalm || leader < 0 || isr.length !== 2) continue;
       const old = cluster.node(leader);
@@ -79,19 +80,15 @@ export class UncleanElections {
       const bringBack = this.#deps.faults.holdDown(heir);
       const isBehind = (): boolean =>
         view.logOf(heir, `${riskyTopic}-0`).end < (pointerOf(view.latest, topicId, 0)?.end ?? 0);
-      await waitFor(
-        () => !this.#partition.isr.includes(heir.id) && (isBehind() || random.chance(0.02)),
-        5_000,
-      );
-      if (this.#isCalm) return;
+      await waitFor(() => !this.#partition.isr.includes(heir.id) && isBehind(), 4_000);
       const wasBehind = isBehind();
       // A leader that only pauses may still upload and commit after its successor has begun.
       const pauses = old.isUp && random.chance(0.5);
       if (pauses) old.machine.pause(random.between(1_500, 4_000));
       bringBack();
       const bringBackOld = pauses ? null : this.#deps.faults.holdDown(old);
-      if ((await waitFor(() => this.#partition.leader === heir.id, 4_000)) && wasBehind) this.behindBucket++;
-      await waitFor(() => false, random.between(0, 2_000));
+      if ((await waitFor(() => this.#partition.leader === heir.id, 5_000)) && wasBehind) this.behindBucket++;
+      await waitFor(() => false, random.between(0, 1_000));
       bringBackOld?.();
     }
   }
