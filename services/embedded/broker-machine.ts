@@ -26,6 +26,7 @@ import { BrokerLife, GatedClock, type LifeEnd, settled } from "./broker-life.ts"
 import { ClusterError, type LogLine, machineName } from "./cluster-options.ts";
 import { gatedDisk, gatedStores } from "./gated-disk.ts";
 import { ClientCut, gatedNetwork, whenReachable } from "./gated-network.ts";
+import { gatedOpenStore } from "./gated-store.ts";
 import type { LocalNetwork } from "./local-links.ts";
 
 const drainMs = 500;
@@ -185,6 +186,7 @@ export class BrokerMachine {
       network: gatedNetwork(environment.network, { life, cut: this.clientCut }),
       codecs: environment.codecs,
       hashes: environment.hashes,
+      openStore: gatedOpenStore(environment.openStore, life),
       log: log.logOf(this.id, config.logLevel),
       metrics,
       host: {
@@ -274,6 +276,7 @@ export interface ClusterEnvironment {
   readonly random: Random;
   readonly codecs: Codecs;
   readonly hashes: Hashes;
+  readonly openStore: NonNullable<Env["openStore"]>;
   readonly network: Network;
   readonly links: LocalNetwork;
   /** The host of the client listeners. */

@@ -244,6 +244,7 @@ function realEnvironment(): ClusterEnvironment {
     random: realRandom(),
     codecs: realCodecs,
     hashes: realHashes,
+    openStore: async (url) => (await import("../../base/real/open-store.ts")).openStore(url),
     network: realNetwork(),
     links: new LocalNetwork(realClock()),
     host,

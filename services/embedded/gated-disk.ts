@@ -44,7 +44,7 @@ interface Gate {
   awaited<T>(operation: Promise<T>): Promise<T>;
 }
 
-function gateOf(life: BrokerLife): Gate {
+export function gateOf(life: BrokerLife): Gate {
   const inProgress = new Set<Promise<unknown>>();
   life.onEnd(async () => void (await Promise.allSettled(inProgress)));
   return {

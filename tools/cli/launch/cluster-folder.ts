@@ -43,6 +43,11 @@ export class ClusterFolder {
     this.path = resolve(path);
   }
 
+  /** The store for tiered storage, which all brokers share. */
+  get remotePath(): string {
+    return join(this.path, "remote");
+  }
+
   brokerPath(id: number): string {
     return join(this.path, `broker-${id}`);
   }

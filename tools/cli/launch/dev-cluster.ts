@@ -47,6 +47,8 @@ export interface DevClusterOptions {
   secure?: boolean;
   /** Serve the schema registry, unless `settings` has ottla.schemas.listener. */
   schemas?: boolean;
+  /** Use a folder beside the data for tiered storage, unless `settings` has ottla.remote.url. */
+  tiering?: boolean;
 }
 
 export class DevCluster {
@@ -301,6 +303,7 @@ export class DevCluster {
         "ottla.http.listener": broker.http,
         "log.dirs": this.folder.dataPath(broker.id),
         ...(registryPort !== undefined && { "ottla.schemas.listener": `${host}:${registryPort}` }),
+        ...(this.#options.tiering && { "ottla.remote.url": this.folder.remotePath }),
         ...this.#secureSettings,
         ...this.#options.settings,
         ...this.#options.settingsOf?.(broker, this.#file.brokers),

@@ -65,11 +65,17 @@ async function runDev(options: DevOptions): Promise<void> {
     path: options.data ?? { temporary: "ottla-dev-" },
     brokers,
     firstPort: options.port,
-    // Consumers are often stopped with Ctrl-C here. This is over twice the usual heartbeat interval of 3 s.
-    settings: { "ottla.group.disconnect.grace.ms": "7000", ...options.set },
+    settings: {
+      // Consumers are often stopped with Ctrl-C here. This is over twice the usual heartbeat interval of 3 s.
+      "ottla.group.disconnect.grace.ms": "7000",
+      // Someone who tries tiered storage writes too little to fill an object.
+      "ottla.remote.upload.interval.ms": "10000",
+      ...options.set,
+    },
     restart: options.restart ?? false,
     secure: options.secure ?? false,
     schemas: true,
+    tiering: true,
     // After Ctrl-C, a benchmark of the console still needs the brokers to delete its topic from the folder.
     isApart: options.console && options.data !== undefined,
   });
