@@ -232,7 +232,7 @@ export class BrokerServer implements MetadataFollower {
       transactionPartitions: this.transactionPartitions,
       markerWriter,
       problems: options.problems,
-      logDirs: () => logDirStates(directories.data, env.disk, () => replicas.partitions()),
+      logDirs: () => logDirStates(directories.data, env.disk, () => replicas.partitions(), this.tiering),
     });
     this.handlers = createGate(handlers, options);
     this.#connectParts();

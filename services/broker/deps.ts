@@ -10,6 +10,7 @@ import type { GroupCoordinator } from "../../cluster/coordinator/group-coordinat
 import type * as transactions from "../../cluster/coordinator/transactions/coordinator.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
+import type { TierStatus } from "../../cluster/tiering/partition-tier.ts";
 import type { BrokerQuotas, CancelSignal, RecordIntake, RequestContext } from "../../proto/broker-api.ts";
 import type { BrokerError } from "../../proto/errors.ts";
 import type { RequestOf } from "../../proto/kafka/apis.ts";
@@ -163,6 +164,8 @@ export interface LogDirState {
     readonly sizeBytes: number;
     /** The number of committed offsets, as far as this replica knows them, that its log does not have yet. */
     readonly offsetLag: number;
+    /** Null unless the partition is tiered and led here. */
+    tier?(): TierStatus | null;
   }>;
 }
 

@@ -270,13 +270,29 @@ type LogDirResult = ResponseOf<"DescribeLogDirs">["results"][number];
 
 export function handleDescribeLogDirs(
   deps: BrokerDeps,
-  { topics, asksForProblems }: RequestOf<"DescribeLogDirs">,
+  { topics, asksForProblems, asksForTiers }: RequestOf<"DescribeLogDirs">,
 ): ResponseOf<"DescribeLogDirs"> {
   const requested = topics && new Map(topics.map((one) => [one.topic, new Set(one.partitions)]));
-  const results = deps.logDirs().map((directory) => describeLogDir(directory, requested));
+  const directories = deps.logDirs();
+  const results = directories.map((directory) => describeLogDir(directory, requested));
   const found = asksForProblems ? (deps.problems?.() ?? []) : [];
   const problems = found.map((problem) => ({ detail: "", directory: "", isNote: false, ...problem }));
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, results, problems };
+  const { image } = deps.metadata;
+  const hasTiers = asksForTiers && image.tiers.size > 0;
+  const tiers = hasTiers ? [...describeTiers(directories, requested?.size ? requested : null)] : [];
+  const hasRemoteStore = asksForTiers && image.brokers.values().some((broker) => broker.hasRemoteStore);
+  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, results, problems, tiers, hasRemoteStore };
+}
+
+function* describeTiers(
+  directories: readonly LogDirState[],
+  requested: ReadonlyMap<string, ReadonlySet<number>> | null,
+): Generator<ResponseOf<"DescribeLogDirs">["tiers"][number]> {
+  for (const directory of directories.filter(({ hasFailed }) => !hasFailed))
+    for (const { topicName: topic, partition, sizeBytes: localBytes, tier } of directory.replicas()) {
+      const status = requested === null || requested.get(topic)?.has(partition) ? tier?.() : null;
+      if (status) yield { ...status, topic, partition, localBytes };
+    }
 }
 
 /** `requested` has partitions by topic; null: all. */

@@ -6,6 +6,7 @@ import type { Env } from "../../base/ports/env.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { LogDirectory } from "../../cluster/log/directories/log-directory.ts";
 import type { Partition } from "../../cluster/replication/partition.ts";
+import type { Tiering } from "../../cluster/tiering/tiering.ts";
 import type { RecordIntake } from "../../proto/broker-api.ts";
 import type { RegisterBrokerRequest } from "../../proto/peer/peer-api.ts";
 import type { LogDirState } from "../broker/deps.ts";
@@ -232,6 +233,7 @@ export function logDirStates(
   directories: readonly LogDirectory[],
   disk: Pick<Disk, "freeBytes" | "totalBytes">,
   partitions: () => Iterable<Partition>,
+  tiering: Pick<Tiering, "statusOf">,
 ): LogDirState[] {
   return directories.map((directory) => ({
     path: directory.path,
@@ -243,7 +245,8 @@ export function logDirStates(
         if (!isHere || partition.role === "offline") continue;
         const { topicName, partition: index } = partition.id;
         const offsetLag = Math.max(0, partition.highWatermark - partition.logEndOffset);
-        yield { topicName, partition: index, sizeBytes: partition.log.sizeBytes, offsetLag };
+        const tier = () => tiering.statusOf(partition);
+        yield { topicName, partition: index, sizeBytes: partition.log.sizeBytes, offsetLag, tier };
       }
     },
   }));

@@ -113,6 +113,8 @@ export const DescribeLogDirs = defineApi("DescribeLogDirs", {
     ]),
     // An Ottla extension: what the broker knows to be wrong with itself.
     field("asksForProblems", "bool", "2+; tag 10000; ignorable; = false"),
+    // Another: the tiered partitions that it leads among `topics`, or all of them if that list is empty.
+    field("asksForTiers", "bool", "2+; tag 10001; ignorable; = false"),
   ],
   response: [
     field("throttleTimeMs", "int32", "0+"),
@@ -139,6 +141,21 @@ export const DescribeLogDirs = defineApi("DescribeLogDirs", {
       field("directory", "string", "2+"),
       field("isNote", "bool", "2+"),
     ]),
+    list("tiers", "DescribeLogDirsTier", "2+; tag 10001; ignorable", [
+      field("topic", "string", "2+"),
+      field("partition", "int32", "2+"),
+      // "uploading" or "read-only"
+      field("state", "string", "2+"),
+      field("logStartOffset", "int64", "2+"),
+      field("localStartOffset", "int64", "2+"),
+      field("remoteEndOffset", "int64", "2+"),
+      field("localBytes", "int64", "2+"),
+      field("remoteBytes", "int64", "2+"),
+      field("uploadLagBytes", "int64", "2+"),
+      field("uploadLagMs", "int64", "2+"),
+    ]),
+    // With asksForTiers: whether any registered broker has ottla.remote.url.
+    field("hasRemoteStore", "bool", "2+; tag 10002; ignorable; = false"),
   ],
   errorResponse: (_, { code }) => ({ errorCode: code }),
 });

@@ -1302,6 +1302,8 @@ export interface DescribeLogDirsRequest {
   topics: DescribeLogDirsRequestDescribableLogDirTopic[] | null;
   /** Versions 2+. Default false. */
   asksForProblems: boolean;
+  /** Versions 2+. Default false. */
+  asksForTiers: boolean;
 }
 
 export interface DescribeLogDirsRequestDescribableLogDirTopic {
@@ -1316,6 +1318,10 @@ export interface DescribeLogDirsResponse {
   results: DescribeLogDirsResponseDescribeLogDirsResult[];
   /** Versions 2+. */
   problems: DescribeLogDirsResponseDescribeLogDirsProblem[];
+  /** Versions 2+. */
+  tiers: DescribeLogDirsResponseDescribeLogDirsTier[];
+  /** Versions 2+. Default false. */
+  hasRemoteStore: boolean;
 }
 
 export interface DescribeLogDirsResponseDescribeLogDirsResult {
@@ -1351,6 +1357,29 @@ export interface DescribeLogDirsResponseDescribeLogDirsProblem {
   directory: string;
   /** Versions 2+. */
   isNote: boolean;
+}
+
+export interface DescribeLogDirsResponseDescribeLogDirsTier {
+  /** Versions 2+. */
+  topic: string;
+  /** Versions 2+. */
+  partition: number;
+  /** Versions 2+. */
+  state: string;
+  /** Versions 2+. */
+  logStartOffset: number;
+  /** Versions 2+. */
+  localStartOffset: number;
+  /** Versions 2+. */
+  remoteEndOffset: number;
+  /** Versions 2+. */
+  localBytes: number;
+  /** Versions 2+. */
+  remoteBytes: number;
+  /** Versions 2+. */
+  uploadLagBytes: number;
+  /** Versions 2+. */
+  uploadLagMs: number;
 }
 
 export interface SaslAuthenticateRequest {

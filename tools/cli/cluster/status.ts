@@ -7,7 +7,7 @@ import { isRestore } from "../../../proto/mirror.ts";
 import { firstTexts, type MirrorSummary } from "../../operations/mirror/summary.ts";
 import { type ClusterReport, isUp } from "../../operations/status/cluster-report.ts";
 import { isSetAside } from "../../operations/status/findings.ts";
-import { clusterStatus } from "../../operations/status/inspect-cluster.ts";
+import { type ClusterStatus, clusterStatus } from "../../operations/status/inspect-cluster.ts";
 import { laggingReplicas, partitionsByCondition } from "../../operations/status/partition-health.ts";
 import { connectionArguments, connectionOf } from "../options/connection.ts";
 import { type ConnectionFlags, reachCluster, withCluster, withReader } from "../options/options.ts";
@@ -15,6 +15,7 @@ import { countText, spanText } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
+import { tierTotalsText } from "../topics/tiering.ts";
 import { ClusterFailure } from "../usage-error.ts";
 
 interface StatusOptions extends ConnectionFlags {
@@ -35,14 +36,16 @@ export async function status(options: StatusOptions): Promise<void> {
   const startMs = performance.now();
   await reachCluster(options);
   const { realClientEnv } = await import("../../../base/real/client-env.ts");
-  const { report, findings, mirrors } = await clusterStatus(realClientEnv(), connectionOf(options), {
+  const found = await clusterStatus(realClientEnv(), connectionOf(options), {
     command: (args) => ottlaCommand(`${args} ${typedCommand(connectionArguments(options))}`),
     ...(wait === undefined ? {} : { waitMs: Math.max(0, wait * 1_000 - (performance.now() - startMs)) }),
   });
+  const { report, findings, mirrors, tiering } = found;
   const problems = findings.filter(({ kind }) => kind !== "note").map(({ text }) => text);
   const notes = findings.filter(({ kind }) => kind === "note").map(({ text }) => text);
-  if (options.json) showJson(report, { problems, notes, ...(mirrors && { mirrors }) });
-  else if (report.brokers.length > 0) show(report, notes, mirrors);
+  if (options.json)
+    showJson(report, { problems, notes, ...(mirrors && { mirrors }), ...(tiering && { tiering }) });
+  else if (report.brokers.length > 0) show(found, notes);
   if (problems.length > 0) throw new ClusterFailure(problems.join("\nottla: "));
 }
 
@@ -92,7 +95,7 @@ function showJson(report: ClusterReport, findings: object): void {
   });
 }
 
-function show(report: ClusterReport, notes: readonly string[], mirrors: MirrorSummary | null): void {
+function show({ report, mirrors, tiering }: ClusterStatus, notes: readonly string[]): void {
   const { clusterId, controller, brokers } = report;
   print(`cluster ${clusterId}, ${controller === "none" ? "no controller" : `controller ${controller}`}`);
   const rows = brokers.map((broker) => {
@@ -107,6 +110,10 @@ function show(report: ClusterReport, notes: readonly string[], mirrors: MirrorSu
     `${counts.topics} topics and ${counts.internalTopics} internal ones, ${counts.partitions} partitions, ` +
       `${counts.underReplicated} under-replicated, ${counts.offline} without a leader`,
   );
+  if (tiering !== null) {
+    const topics = `${countText(tiering.topics)} ${tiering.topics === 1 ? "topic" : "topics"}`;
+    print(`tiered storage: ${topics}, ${tierTotalsText(tiering, tiering.unknownPartitions)}`);
+  }
   for (const text of notes) print(`note: ${text}`);
   if (mirrors !== null) showMirrors(mirrors);
 }

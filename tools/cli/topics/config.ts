@@ -9,6 +9,7 @@ import { connectionOf } from "../options/connection.ts";
 import { type ConnectionFlags, wholeNumber, withAdmin, withCluster, withReader } from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
+import { switchOffText, warnOfDormantTiering } from "./tiering.ts";
 
 interface SubjectOptions extends ConnectionFlags {
   topic?: string;
@@ -97,6 +98,7 @@ async function set(pairs: string[], options: ChangeOptions): Promise<void> {
   );
   await alter({ subject, set: values }, `set ${Object.keys(values).join(", ")}`, options);
   if (subject.type !== "group") await warnOfIgnored(subject.type === "topic" ? "topic" : "broker", values);
+  if (subject.type === "topic") await warnOfDormantTiering(subject.name, values, options);
 }
 
 async function remove(names: string[], options: ChangeOptions): Promise<void> {
@@ -106,9 +108,13 @@ async function remove(names: string[], options: ChangeOptions): Promise<void> {
 async function alter(change: ConfigChange, done: string, options: ChangeOptions): Promise<void> {
   const validateOnly = options.validateOnly ?? false;
   await withAdmin(options, async (admin) => {
+    const { subject, set = {}, delete: removed = [] } = change;
+    const changed = { ...set, ...Object.fromEntries(removed.map((name) => [name, null])) };
+    const effect = subject.type === "topic" ? await switchOffText(subject.name, changed, options) : null;
     await admin.alterConfigs([change], { validateOnly });
     if (options.json) printJson({ ...change, validateOnly });
     else print(validateOnly ? "the change is valid" : done);
+    if (effect !== null) progress(effect);
   });
 }
 

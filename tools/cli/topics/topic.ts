@@ -18,6 +18,7 @@ import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { warnOfIgnored } from "./config.ts";
 import { setReplication } from "./replication.ts";
+import { describeTiers, tiersText, warnOfDormantTiering, withTiers } from "./tiering.ts";
 
 interface CreateOptions extends ConnectionFlags {
   partitions?: number;
@@ -52,7 +53,7 @@ export function addTopicCommands(program: Command): void {
     .option("--names", "print only the names, one per line")
     .action(list);
   withCluster(topic.command("describe <name...>"))
-    .description("show partitions, leaders and in-sync replicas")
+    .description("show partitions, leaders, in-sync replicas and tiered storage")
     .action(describe);
   withCluster(topic.command("delete <name...>"))
     .description("delete topics with all their records")
@@ -73,7 +74,10 @@ async function create(admin: Admin, name: string, options: CreateOptions): Promi
     : (await admin.createTopics([wanted]))[0];
   await admin.waitForTopic(name);
   if (made === null) return options.json ? printJson({ name }) : print(`${name} already exists`);
-  if (options.config !== undefined) await warnOfIgnored("topic", options.config);
+  if (options.config !== undefined) {
+    await warnOfIgnored("topic", options.config);
+    await warnOfDormantTiering(name, options.config, options);
+  }
   if (options.json) printJson(made);
   else {
     const { partitions: count, replicationFactor: factor } = made!;
@@ -95,7 +99,8 @@ async function list(options: ListOptions): Promise<void> {
 async function describe(names: string[], options: ConnectionFlags): Promise<void> {
   await withReader(options, async (admin) => {
     const topics = await admin.describeTopics(names);
-    if (options.json) return printJson(topics);
+    const tiers = await describeTiers(topics, options);
+    if (options.json) return printJson(topics.map((topic) => withTiers(topic, tiers.get(topic.name))));
     for (const topic of topics) {
       print(`${topic.name}  id ${topic.topicId}`);
       const rows = topic.partitions.map((partition) => [
@@ -107,6 +112,7 @@ async function describe(names: string[], options: ConnectionFlags): Promise<void
         partition.isr.length < partition.replicas.length ? "under-replicated" : "",
       ]);
       print(table(["partition", "leader", "epoch", "replicas", "in sync", ""], rows));
+      if (tiers.has(topic.name)) print(tiersText(topic, tiers.get(topic.name)!));
     }
   });
 }

@@ -21,7 +21,7 @@ const includes = (bits: number, operation: AclOperation): boolean =>
   (bits & (1 << aclOperationCodes[operation])) !== 0;
 
 /** Null if the broker does not say. */
-async function mayDescribeCluster(calls: AdminCalls): Promise<boolean | null> {
+export async function mayDescribeCluster(calls: AdminCalls): Promise<boolean | null> {
   const request = { includeClusterAuthorizedOperations: true };
   try {
     const { clusterAuthorizedOperations: bits } = await calls.retry("describe the cluster", () =>

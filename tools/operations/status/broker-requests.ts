@@ -15,6 +15,7 @@ import { apis } from "../../../proto/kafka/apis.ts";
 import { processNotePrefix } from "../../../proto/mirror.ts";
 import type { Mirrors } from "../mirror/mirror-calls.ts";
 import type { BrokerReport, LogDirState, ReportedProblem } from "./cluster-report.ts";
+import type { PartitionTier } from "./tier-totals.ts";
 
 const itemsPerRequest = 500;
 const brokerSettings = [
@@ -63,16 +64,17 @@ export async function minIsrOf(
 export interface BrokerDisks {
   readonly logDirs: readonly LogDirState[];
   readonly problems: readonly ReportedProblem[];
+  readonly tiers: readonly PartitionTier[];
 }
 
-export async function disksOf(connection: Connection): Promise<BrokerDisks> {
-  const body = { topics: [], asksForProblems: true };
-  const { errorCode, results, problems } = await connection.request(apis.DescribeLogDirs, body);
+export async function disksOf(connection: Connection, asksForTiers = false): Promise<BrokerDisks> {
+  const body = { topics: [], asksForProblems: true, asksForTiers };
+  const { errorCode, results, problems, tiers } = await connection.request(apis.DescribeLogDirs, body);
   check("DescribeLogDirs", errorCode);
   const logDirs = results.map(({ logDir: path, errorCode: code, usableBytes, totalBytes }) => {
     return { path, hasFailed: code !== ErrorCode.NONE, usableBytes, totalBytes };
   });
-  return { logDirs, problems };
+  return { logDirs, problems, tiers };
 }
 
 /** A coordinator refuses to list while it loads. The filter keeps the list empty. */

@@ -37,6 +37,7 @@ import { findingsOf } from "./findings.ts";
 import { missingVotersText } from "./missing-voters.ts";
 import { awaitedMembers } from "./quorum-findings.ts";
 import { checkReachability, controllerMs } from "./reachability.ts";
+import { type PartitionTier, type TieringSummary, tieringSummary } from "./tier-totals.ts";
 
 const timeouts = { connectTimeoutMs: 3_000, requestTimeoutMs: 10_000 };
 /** How long a state that is normal for a moment may last: a lagging voter, a coordinator that loads. */
@@ -50,6 +51,7 @@ export interface ClusterStatus {
   readonly findings: readonly Finding[];
   /** Their problems are not findings, because they must not hold up a rolling restart. */
   readonly mirrors: MirrorSummary | null;
+  readonly tiering: TieringSummary | null;
 }
 
 /**
@@ -63,7 +65,7 @@ export async function clusterStatus(
 ): Promise<ClusterStatus> {
   const startMs = env.clock.monotonicMs();
   for (;;) {
-    const { mirrors, queues, ...report } = await new Inspection(
+    const { mirrors, tiering, queues, ...report } = await new Inspection(
       env,
       config,
       await checkReachability(env, config),
@@ -80,7 +82,7 @@ export async function clusterStatus(
       const voters = isStarting ? await missingVotersText(env, config) : [];
       // A stuck queue must not hold up a rolling restart.
       const notes = queues.map((text): Finding => ({ kind: "note", text }));
-      return { report, mirrors, findings: [...findings, ...voters.map(problem), ...notes] };
+      return { report, mirrors, tiering, findings: [...findings, ...voters.map(problem), ...notes] };
     }
     await sleep(env.clock, 3 * pollMs);
   }
@@ -102,6 +104,7 @@ class Inspection {
   readonly #reachability: ClusterReachability;
   readonly #failedChecks: FailedCheck[] = [];
   readonly #reportedProblems = new Map<number, readonly ReportedProblem[]>();
+  readonly #tiers = new Map<number, readonly PartitionTier[]>();
   readonly #opened: Promise<Connection>[] = [];
 
   constructor(env: ClientEnv, config: ConnectionConfig, reachability: ClusterReachability) {
@@ -110,7 +113,7 @@ class Inspection {
     this.#reachability = reachability;
   }
 
-  async run(): Promise<ClusterReport & Pick<ClusterStatus, "mirrors"> & { queues: string[] }> {
+  async run(): Promise<ClusterReport & Pick<ClusterStatus, "mirrors" | "tiering"> & { queues: string[] }> {
     try {
       const responsive = this.#reachability.brokers.filter(({ noAnswer }) => noAnswer === null);
       const found = await Promise.all(
@@ -139,6 +142,7 @@ class Inspection {
         topics,
         hanging: await this.#hanging(led.flatMap(({ idle }) => idle)),
         mirrors: mirrors && summaryOf(mirrors),
+        tiering: tieringSummary(this.#tiers, topics),
         failedChecks: this.#failedChecks,
         queues: await this.#queueProblems(visits),
       };
@@ -185,8 +189,9 @@ class Inspection {
     if (connection === null) return null;
     const check = <T>(what: string, work: Promise<T>) => this.#check(`the ${what} of broker ${id}`, work);
     const own = (await check("settings", requests.settingsOf(connection, id))) ?? new Map<string, string>();
-    const { logDirs = [], problems = [] } =
-      (await check("log directories", requests.disksOf(connection))) ?? {};
+    const disks = await check("log directories", requests.disksOf(connection, true));
+    const { logDirs = [], problems = [], tiers = [] } = disks ?? {};
+    this.#tiers.set(id, tiers);
     this.#reportedProblems.set(id, problems);
     const loading = (await check("coordinators", requests.loadingCoordinators(connection))) ?? [];
     const { levels = null, applied = -1 } = (await check("features", requests.levelsOf(connection))) ?? {};

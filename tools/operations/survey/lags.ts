@@ -2,6 +2,7 @@
 import { lagOf } from "../../../base/lag.ts";
 import type { ShareDelivery, ShareGroupOffset } from "../../../client/admin/share-delivery.ts";
 import { sortPartitions, type TopicPartition, topicPartitionKey } from "../../../client/topic-partition.ts";
+import type { PartitionTier } from "../status/tier-totals.ts";
 
 interface Reader {
   readonly memberId: string;
@@ -25,6 +26,8 @@ export interface PartitionLog {
   readonly end: number | null;
   /** Of the leader's replica. */
   readonly sizeBytes: number | null;
+  /** Only if the leader reports it as tiered. */
+  readonly tier?: PartitionTier;
 }
 
 export interface TopicLogs {

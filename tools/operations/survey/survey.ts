@@ -191,7 +191,12 @@ export class Survey {
 
   async #fillSizes(leader: number, led: Led): Promise<void> {
     const topics = [...led].map(([topic, logs]) => ({ topic, partitions: [...logs.keys()] }));
-    const response = await this.#calls.cluster.toBroker(leader, "control", apis.DescribeLogDirs, { topics });
+    const body = { topics, asksForTiers: true };
+    const response = await this.#calls.cluster.toBroker(leader, "control", apis.DescribeLogDirs, body);
+    for (const tier of response.tiers) {
+      const log = led.get(tier.topic)?.get(tier.partition);
+      if (log !== undefined) log.tier = tier;
+    }
     for (const { name, partitions } of response.results.flatMap((directory) => directory.topics))
       for (const { partitionIndex, partitionSize, isFutureKey } of partitions) {
         const log = led.get(name)?.get(partitionIndex);

@@ -1,8 +1,9 @@
 // How the pages show a topic's health, and the owner of an internal topic.
 import type { ReactNode } from "react";
+import type { TierTotals } from "../../server/topics/client-types.ts";
 import type { TopicOwner } from "../../server/topics/owner-evidence.ts";
 import type { TopicRow } from "../../server/topics/topic-state.ts";
-import { count } from "../ui/amounts.ts";
+import { bytes, count, duration } from "../ui/amounts.ts";
 import { Badge, Notice } from "../ui/layout.tsx";
 import { NamedLink } from "../ui/links.tsx";
 import { href } from "../ui/view.ts";
@@ -35,6 +36,12 @@ export function OwnerWarning({ owner: { kind, name, holds } }: { owner: TopicOwn
       {loss}
     </Notice>
   );
+}
+
+export function uploadLag(totals: TierTotals | null | undefined): string {
+  if (!totals) return "–";
+  const { uploadLagBytes, uploadLagMs } = totals;
+  return uploadLagBytes === 0 ? "None" : `${bytes(uploadLagBytes)}, ${duration(uploadLagMs)}`;
 }
 
 /** Whether a topic's partitions have their leaders and replicas. */

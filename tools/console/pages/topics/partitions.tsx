@@ -11,7 +11,7 @@ import { Field, Input } from "../ui/controls.tsx";
 import { Badge, Card, Notice } from "../ui/layout.tsx";
 import { BrokerChip } from "../ui/links.tsx";
 import { type Column, numberColumn, Table } from "../ui/table.tsx";
-import { OwnerWarning } from "./cells.tsx";
+import { OwnerWarning, uploadLag } from "./cells.tsx";
 import { Preview } from "./preview.tsx";
 import { AddPartitions } from "./topic-dialogs.tsx";
 
@@ -33,6 +33,20 @@ export function Partitions({ topic, layout, logs }: PartitionsProps): ReactNode 
     const { start = null, end = null } = logs?.[partition] ?? {};
     return start === null || end === null ? null : end - start;
   };
+  const sizeOf = ({ partition }: PartitionLayout) => logs?.[partition]?.sizeBytes;
+  const tierOf = ({ partition }: PartitionLayout) => logs?.[partition]?.tier;
+  const sizes: Column<PartitionLayout>[] = logs?.some(({ tier }) => tier)
+    ? [
+        numberColumn("Local", sizeOf, bytes),
+        numberColumn("Remote", (row) => tierOf(row)?.remoteBytes, bytes),
+        {
+          ...numberColumn("Upload lag", (row) => tierOf(row)?.uploadLagBytes),
+          cell: (row) => uploadLag(tierOf(row)),
+          width: 132,
+          isMinor: true,
+        },
+      ]
+    : [numberColumn("Size", sizeOf, bytes)];
   const columns: Column<PartitionLayout>[] = [
     {
       title: "Partition",
@@ -61,7 +75,7 @@ export function Partitions({ topic, layout, logs }: PartitionsProps): ReactNode 
     { ...numberColumn("First offset", ({ partition }) => logs?.[partition]?.start), isMinor: true },
     numberColumn("End offset", ({ partition }) => logs?.[partition]?.end),
     { ...numberColumn("Records, at most", recordsOf), width: 132 },
-    numberColumn("Size", ({ partition }) => logs?.[partition]?.sizeBytes, bytes),
+    ...sizes,
   ];
   const actions = (!topic.isInternal || topic.owner !== null) && (
     <>

@@ -13,7 +13,7 @@ import { Badge, Figure, Figures, Page, Tabs, useTab } from "../ui/layout.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { Text } from "../ui/text.tsx";
 import { useParameter } from "../ui/view.ts";
-import { Health, Owner } from "./cells.tsx";
+import { Health, Owner, uploadLag } from "./cells.tsx";
 import { Partitions } from "./partitions.tsx";
 import { Settings } from "./settings.tsx";
 import { DeleteTopic } from "./topic-dialogs.tsx";
@@ -39,6 +39,7 @@ export function TopicPage(): ReactNode {
     <>
       {polled.data?.problem === null && !isStalled && <Health topic={current} />}
       {current.isInternal && <Badge>Internal</Badge>}
+      {logs?.tiering && <Badge>{logs.tiering.isReadOnly ? "Tiered, uploads off" : "Tiered"}</Badge>}
       <TopicSubjects topic={name} />
       {current.owner && (
         <span className="muted">
@@ -58,6 +59,13 @@ export function TopicPage(): ReactNode {
               <Figure label="Replicas">{count(topic.replicas)}</Figure>
               <Figure label="Records, at most">{count(logs?.offsets)}</Figure>
               <Figure label="Size">{bytes(logs?.sizeBytes)}</Figure>
+              {logs?.tiering && (
+                <>
+                  <Figure label="Local">{bytes(logs.tiering.totals?.localBytes)}</Figure>
+                  <Figure label="Remote">{bytes(logs.tiering.totals?.remoteBytes)}</Figure>
+                  <Figure label="Upload lag">{uploadLag(logs.tiering.totals)}</Figure>
+                </>
+              )}
               <Figure label="Records in">{rate(logs?.perSecond)}</Figure>
               <Figure label="Cleanup">
                 <Text>{logs?.cleanup ?? "–"}</Text>

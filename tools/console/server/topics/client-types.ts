@@ -8,4 +8,5 @@ export type {
   ShareDelivery,
 } from "../../../../client/index.ts";
 export type { LetterCount } from "../../../operations/dead-letters/backlog.ts";
+export type { TierTotals } from "../../../operations/status/tier-totals.ts";
 export type { LagRow, PartitionLog, TotalLag } from "../../../operations/survey/lags.ts";

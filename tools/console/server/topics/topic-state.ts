@@ -1,6 +1,7 @@
 // What the pages poll about single topics, and about the topics in view.
 import type { ConfigEntry, ConfigSubject, TopicDescription } from "../../../../client/index.ts";
 import { laggingReplicas } from "../../../operations/status/partition-health.ts";
+import { type TierTotals, tierTotals, wholeBytes } from "../../../operations/status/tier-totals.ts";
 import type { PartitionLog, TopicLogs } from "../../../operations/survey/lags.ts";
 import type { Survey } from "../../../operations/survey/survey.ts";
 import { ClusterState, type WithAdding } from "../cluster/cluster-state.ts";
@@ -28,7 +29,10 @@ export interface TopicRow {
 export interface TopicFigures {
   readonly name: string;
   readonly topicId: string;
+  /** Of one replica, including what is only remote. */
   readonly sizeBytes: number | null;
+  /** Only for a tiered topic. */
+  readonly tiering?: { readonly isReadOnly: boolean; readonly totals: TierTotals | null };
   /** Between the first and the end offsets. Compaction and transactions leave fewer records than that. */
   readonly offsets: number | null;
   readonly perSecond: number | null;
@@ -56,6 +60,16 @@ export function rowOf({ name, topicId, isInternal, owner, partitions }: WithAddi
 function sum({ partitions }: TopicLogs, field: "start" | "end" | "sizeBytes"): number | null {
   const isKnown = partitions.every((log) => log[field] !== null);
   return isKnown ? partitions.reduce((total, log) => total + log[field]!, 0) : null;
+}
+
+function sizesOf(topic: TopicLogs): Pick<TopicFigures, "sizeBytes" | "tiering"> {
+  const tiers = topic.partitions.flatMap(({ tier }) => tier ?? []);
+  if (tiers.length === 0) return { sizeBytes: sum(topic, "sizeBytes") };
+  const totals = tiers.length === topic.partitions.length ? tierTotals(tiers) : null;
+  return {
+    sizeBytes: totals && tiers.reduce((total, tier) => total + wholeBytes(tier), 0),
+    tiering: { isReadOnly: tiers.some(({ state }) => state === "read-only"), totals },
+  };
 }
 
 const rateLimits = { stepMs: 1_000, samplesMax: 12, ageMaxMs: 10_000, keysMax: 20_000 };
@@ -110,7 +124,7 @@ export class TopicState {
       const figures = {
         name,
         topicId,
-        sizeBytes: sum(topic, "sizeBytes"),
+        ...sizesOf(topic),
         offsets: start === null || end === null ? null : end - start,
         perSecond: rateOf(this.#ends.record(`${name} ${topicId}`, { atMs, value: end })),
         cleanup: policies?.get(name) ?? null,

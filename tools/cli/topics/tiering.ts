@@ -1,0 +1,145 @@
+// Tiered storage in `ottla topic` and `ottla config`: the sizes of both tiers, and what a setting will do.
+
+import type { ClientEnv } from "../../../base/ports/env.ts";
+import { typedCommand } from "../../../base/shell-command.ts";
+import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
+import type { TopicDescription } from "../../../client/index.ts";
+import { type PartitionTier, type TierTotals, tierTotals } from "../../operations/status/tier-totals.ts";
+import { connectionArguments, connectionOf } from "../options/connection.ts";
+import type { ConnectionFlags } from "../options/options.ts";
+import { bytesText, spanText } from "../output/amounts.ts";
+import { ottlaCommand } from "../output/ottla-command.ts";
+import { progress, table } from "../output/print.ts";
+
+const enable = "remote.storage.enable";
+const copyDisable = "remote.log.copy.disable";
+const deleteOnDisable = "remote.log.delete.on.disable";
+
+const isTrue = (value: unknown): boolean => String(value).trim().toLowerCase() === "true";
+
+/** Null if it fails. These are additions to a command's work, so they must not fail it or hold it up. */
+async function asking<T>(
+  flags: ConnectionFlags,
+  ask: (calls: AdminCalls, env: ClientEnv) => Promise<T>,
+): Promise<T | null> {
+  const { AdminCalls, readAdminOptions } = await import("../../../client/admin/admin-calls.ts");
+  const env = (await import("../../../base/real/client-env.ts")).realClientEnv({ logLevel: "error" });
+  const limits = { connectTimeoutMs: 2_000, requestTimeoutMs: 3_000, apiTimeoutMs: 3_000 };
+  const calls = new AdminCalls(env, readAdminOptions({ ...connectionOf(flags), ...limits }));
+  try {
+    return await ask(calls, env);
+  } catch {
+    return null;
+  } finally {
+    calls.cluster.close();
+  }
+}
+
+/** By topic and partition. A topic that is not known to be tiered is left out. */
+export async function describeTiers(
+  topics: readonly TopicDescription[],
+  flags: ConnectionFlags,
+): Promise<Map<string, Map<number, PartitionTier>>> {
+  const { tiersOf } = await import("../../operations/status/tiers.ts");
+  const all = topics.flatMap(({ name: topic, partitions }) => partitions.map((one) => ({ ...one, topic })));
+  const tiers = (await asking(flags, (calls, env) => tiersOf(env, calls, all))) ?? [];
+  return new Map(
+    [...Map.groupBy(tiers, ({ topic }) => topic)].map(([name, some]) => [
+      name,
+      new Map(some.map((one) => [one.partition, one])),
+    ]),
+  );
+}
+
+export function withTiers(topic: TopicDescription, tiers: Map<number, PartitionTier> | undefined): object {
+  if (tiers === undefined) return topic;
+  const partitions = topic.partitions.map((one) => {
+    const { topic: _topic, partition: _partition, ...tier } = tiers.get(one.partition) ?? {};
+    return { ...one, tier: tiers.has(one.partition) ? tier : null };
+  });
+  return { ...topic, partitions };
+}
+
+function lagText({ uploadLagBytes, uploadLagMs }: TierTotals): string {
+  return uploadLagBytes === 0 ? "none" : `${bytesText(uploadLagBytes)} (${spanText(uploadLagMs)})`;
+}
+
+export function tierTotalsText(totals: TierTotals, unknownPartitions: number): string {
+  const sizes = `${bytesText(totals.localBytes)} local, ${bytesText(totals.remoteBytes)} remote`;
+  const partitions = unknownPartitions === 1 ? "1 partition" : `${unknownPartitions} partitions`;
+  const lacking = unknownPartitions === 0 ? "" : `; no report from ${partitions}`;
+  return `${sizes}, upload lag ${lagText(totals)}${lacking}`;
+}
+
+export function tiersText({ partitions }: TopicDescription, tiers: Map<number, PartitionTier>): string {
+  const all = [...tiers.values()];
+  const rows = partitions.map(({ partition }) => {
+    const tier = tiers.get(partition);
+    if (tier === undefined) return [partition, null, null, null, null, null];
+    const sizes = [bytesText(tier.localBytes), bytesText(tier.remoteBytes), lagText(tier)];
+    return [partition, tier.logStartOffset, tier.localStartOffset, ...sizes];
+  });
+  const state = all.some((one) => one.state === "read-only") ? " (uploads are off)" : "";
+  return [
+    `tiered storage${state}: ${tierTotalsText(tierTotals(all), partitions.length - all.length)}`,
+    table(["partition", "first offset", "first local", "local", "remote", "upload lag"], rows),
+  ].join("\n");
+}
+
+/** Warns if `values` ask for tiering, and the cluster only stores the setting. */
+export async function warnOfDormantTiering(
+  topic: string,
+  values: Readonly<Record<string, string>>,
+  flags: ConnectionFlags,
+): Promise<void> {
+  if (!isTrue(values[enable])) return;
+  const { dormancyReasons, tieringSupport } = await import("../../operations/status/tiers.ts");
+  const support = (await asking(flags, tieringSupport)) ?? "unknown";
+  if (support === "available" || support === "foreign") return;
+  const command = (...args: string[]): string =>
+    ottlaCommand(typedCommand([...args, ...connectionArguments(flags)]));
+  if (support === "unknown")
+    return progress(
+      `note: ${enable} needs brokers with ottla.remote.url, which this login could not check. ` +
+        `\`${command("cluster", "status")}\` shows that to a user who may describe the cluster`,
+    );
+  const remedy =
+    support === "no-store"
+      ? "Give all brokers a bucket or a shared folder in that setting, and restart them"
+      : `Upgrade all brokers, give them ottla.remote.url, and run \`${command("cluster", "upgrade")}\``;
+  progress(
+    `warning: ${enable} has no effect, because ${dormancyReasons[support]}. ${remedy}. Then set it again: ` +
+      command("config", "set", "--topic", topic, `${enable}=true`),
+  );
+}
+
+/**
+ * What a change that switches tiering off does to the records; null for any other change. It must be called
+ * before the change. A setting that is removed counts as false.
+ */
+export async function switchOffText(
+  topic: string,
+  changed: Readonly<Record<string, unknown>>,
+  flags: ConnectionFlags,
+): Promise<string | null> {
+  if (![enable, copyDisable, deleteOnDisable].some((name) => name in changed)) return null;
+  const { tieringSupport } = await import("../../operations/status/tiers.ts");
+  const { readSettings } = await import("../../operations/mirror/topic-settings.ts");
+  const before = await asking(flags, async (calls) => {
+    const support = await tieringSupport(calls);
+    if (support !== "available" && support !== "unknown") return null;
+    return (await readSettings(calls, [topic])).get(topic)!;
+  });
+  if (before === null || before instanceof Error) return null;
+  const was = (name: string): boolean => isTrue(before.values.get(name));
+  const is = (name: string): boolean => (name in changed ? isTrue(changed[name]) : was(name));
+  const deletes = (has: typeof is): boolean => !has(enable) && has(deleteOnDisable);
+  const uploads = (has: typeof is): boolean => has(enable) && !has(copyDisable);
+  if (deletes(is) && !deletes(was))
+    return `warning: with ${deleteOnDisable}=true, ${topic} loses all records that are no longer local`;
+  if (uploads(is) || !uploads(was)) return null;
+  return (
+    `note: ${topic} stops uploading. Its remote records stay readable until retention deletes them. New ` +
+    "records stay on the brokers' disks for the whole retention, so check that those have room"
+  );
+}
