@@ -9,6 +9,7 @@ import type { Acl } from "../../../proto/security/acl.ts";
 import { aclsOf } from "../mirror/acl-facts.ts";
 import { partOf } from "../mirror/acl-patterns.ts";
 import { coversTopic } from "../mirror/acl-sync.ts";
+import { CopyTiering } from "../mirror/copy-tiering.ts";
 import { clusterTopics, offsetSums, someOf } from "../mirror/ends.ts";
 import { groupsOfTopics } from "../mirror/group-sync.ts";
 import { schemasAt, schemasIn } from "../mirror/live-registry.ts";
@@ -105,6 +106,7 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
   const notes = selection.topics.length === 0 ? [...checkpoint.notes] : [];
   const conflicts: string[] = [];
   const topics: PlannedTopic[] = [];
+  const tiering = await CopyTiering.of(target, selected.map(settingsOf), selection);
   for (const stored of selected) {
     const name = nameOf(stored);
     const action = actionFor(checkpoint, stored, present.get(name), sums.get(name) === 0);
@@ -114,7 +116,7 @@ export async function planRestore(ends: RestoreEnds, request: RestoreRequest): P
       else conflicts.push(problem);
       continue;
     }
-    const layout = layoutOf(ends, stored, selection, cluster.addresses.length);
+    const layout = layoutOf({ ...ends, tiering }, stored, selection, cluster.addresses.length);
     topics.push({ name, action, stored, present: present.get(name), ...layout });
   }
   const taken = topics.filter(({ action }) => action === "conflict");
@@ -289,7 +291,7 @@ function actionFor(
 
 /** A topic keeps its replication settings only together with its number of replicas. */
 function layoutOf(
-  { whyNotSetting }: RestoreEnds,
+  { whyNotSetting, tiering }: RestoreEnds & { tiering: CopyTiering },
   stored: StoredTopic,
   selection: Selection,
   brokers: number,
@@ -303,10 +305,14 @@ function layoutOf(
   );
   const excludeSettings = [...selection.excludeSettings, ...kept];
   const { values, own, left } = copiedSettings(all, { ...selection, excludeSettings }, whyNotSetting);
+  const added = new Map([
+    ...kept.map((name) => [name, all.values.get(name)!] as const),
+    ...tiering.changes(all),
+  ]);
   const settings = {
-    values: new Map([...values, ...kept.map((name) => [name, all.values.get(name)!] as const)]),
-    own: own.union(new Set(kept)),
-    left,
+    values: new Map([...values, ...added]),
+    own: own.union(added),
+    left: [...left, ...tiering.left(all)],
   };
   return { replicationFactor, settings };
 }

@@ -17,7 +17,7 @@ import {
   tryAlterMirrors,
 } from "../mirror/mirror-calls.ts";
 import type { MirroredTopic } from "../mirror/partition-copy.ts";
-import { originsIn, readSettings, settingChanges } from "../mirror/topic-settings.ts";
+import { isCompacted, ofTiering, originsIn, readSettings, settingChanges } from "../mirror/topic-settings.ts";
 import { adopt } from "../mirror/topic-sync.ts";
 import { type Damage, placeOf } from "./archive.ts";
 import { checkpointText, settingsOf } from "./checkpoint.ts";
@@ -149,9 +149,10 @@ export class Restore {
     await forEachAtOnce(this.#topics, topicsAtOnce, async ({ name, settings }) => {
       const present = read.get(name)!;
       if (present instanceof Error) throw present;
-      const set = Object.fromEntries(
-        settingChanges(settings, present).filter(([key]) => !present.own.has(key)),
-      );
+      const staysCompacted = present.own.has("cleanup.policy") && isCompacted(present);
+      const isKept = (key: string): boolean =>
+        present.own.has(key) || (staysCompacted && ofTiering.test(key));
+      const set = Object.fromEntries(settingChanges(settings, present).filter(([key]) => !isKept(key)));
       if (Object.keys(set).length > 0)
         await alterConfigs(target, [{ subject: { type: "topic", name }, set }], {});
     });

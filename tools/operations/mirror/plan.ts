@@ -2,12 +2,15 @@
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { describeFeatures } from "../../../client/admin/cluster-calls.ts";
 import { describeQuotas } from "../../../client/admin/quota-calls.ts";
-import { describeLogDirs, type LogDirDescription } from "../../../client/admin/replica-calls.ts";
+import { describeLogDirs } from "../../../client/admin/replica-calls.ts";
 import { describeUsers } from "../../../client/admin/user-calls.ts";
-import { topicPartitionKey } from "../../../client/topic-partition.ts";
+import { type TopicPartition, topicPartitionKey } from "../../../client/topic-partition.ts";
+import { wholeBytes } from "../status/tier-totals.ts";
+import { tiersOf } from "../status/tiers.ts";
 import { planAcls } from "./acl-sync.ts";
 import { brokerDifferences } from "./broker-differences.ts";
-import { type MirrorEnds, offsetSums, someOf } from "./ends.ts";
+import { CopyTiering } from "./copy-tiering.ts";
+import { type MirrorEnds, offsetSums, partitionsOf, someOf } from "./ends.ts";
 import { groupsOfTopics, streamsProtocolTexts } from "./group-sync.ts";
 import { LiveRegistry } from "./live-registry.ts";
 import { groupFilter, type Selection, topicFilter } from "./selection.ts";
@@ -22,7 +25,7 @@ export interface PlannedTopic {
   readonly partitions: number;
   /** An upper bound for the records, since markers and compacted records count. */
   readonly offsets: number;
-  /** Of one replica, without tiered storage; null if the source does not say. */
+  /** Of one replica, with remote records unless the source is Kafka; null if the source does not say. */
   readonly bytes: number | null;
 }
 
@@ -56,19 +59,29 @@ export async function planMirror(ends: MirrorEnds, selection: Selection): Promis
   const listed = copied.map((one) => one.source!);
   const starts = await offsetSums(source, listed, "start");
   const logEnds = await offsetSums(source, listed, "end");
-  const [sourceDirs, targetDirs, groups, acls, accounts] = await Promise.all([
+  const led = partitionsOf(listed).map((one) => ({
+    ...one,
+    leader: source.cluster.cache.partition(one.topic, one.partition)?.leader ?? -1,
+  }));
+  const [sourceDirs, tiers, targetDirs, groups, acls, accounts] = await Promise.all([
     optional(describeLogDirs(source, undefined)),
+    optional(tiersOf(ends.env, source, led)),
     optional(describeLogDirs(target, undefined)),
     groupsOfTopics(source, new Set(listed.map(({ name }) => name)), groupFilter(selection)),
     planAcls(ends, survey, selection),
     accountsLeft(ends),
   ]);
-  const sizes = topicSizes(sourceDirs ?? []);
-  const settings = copied.flatMap(({ name, settings }) =>
-    settings === undefined
-      ? []
-      : copiedSettings(settings, selection, ends.whyNotSetting).left.map((text) => ({ name, text })),
-  );
+  const sizes = topicSizes([
+    ...(sourceDirs ?? []).flatMap(({ replicas }) => replicas),
+    ...(tiers ?? []).map((tier) => ({ ...tier, sizeBytes: wholeBytes(tier) })),
+  ]);
+  const sources = copied.map(({ settings }) => settings);
+  const tiering = await CopyTiering.of(target, sources, selection);
+  const settings = copied.flatMap(({ name, settings }) => {
+    if (settings === undefined) return [];
+    const { left } = copiedSettings(settings, selection, ends.whyNotSetting);
+    return [...left, ...tiering.left(settings)].map((text) => ({ name, text }));
+  });
   const principals = acls.clusterPrincipals;
   return {
     sourceClusterId: survey.source.clusterId,
@@ -136,12 +149,9 @@ async function accountsLeft({ source, target }: MirrorEnds): Promise<string[]> {
   ];
 }
 
-function topicSizes(directories: readonly LogDirDescription[]): Map<string, number> {
+function topicSizes(reported: readonly (TopicPartition & { sizeBytes: number })[]): Map<string, number> {
   const sizes = new Map<string, number>();
-  for (const replicas of Map.groupBy(
-    directories.flatMap((one) => one.replicas),
-    topicPartitionKey,
-  ).values()) {
+  for (const replicas of Map.groupBy(reported, topicPartitionKey).values()) {
     const { topic } = replicas[0]!;
     sizes.set(topic, (sizes.get(topic) ?? 0) + Math.max(...replicas.map(({ sizeBytes }) => sizeBytes)));
   }

@@ -2,6 +2,7 @@
 // replication factor and own settings. They wait in a note, because a running mirror may create it first.
 import { describeTopics } from "../../../client/admin/topic-calls.ts";
 import type { BrokerError } from "../../../proto/errors.ts";
+import { CopyTiering } from "./copy-tiering.ts";
 import type { MirrorEnds } from "./ends.ts";
 import { alterMirrors, describeMirrors, type MirrorChange, tryAlterMirrors } from "./mirror-calls.ts";
 import type { Selection } from "./selection.ts";
@@ -50,10 +51,14 @@ export async function createCopies(
 ): Promise<Map<string, BrokerError>> {
   if (topics.length === 0) return new Map();
   const { notes, nowMs } = await describeMirrors(ends.target, notePrefix);
+  const sources = topics.map(({ settings }) => settings);
+  const tiering = await CopyTiering.of(ends.target, sources, selection);
   const creations = topics.map((topic): MirrorChange => {
     const kept: Partial<Layout> = JSON.parse(notes.get(noteKey(topic)) ?? "{}");
-    const configs =
-      kept.configs ?? settingChanges(copiedSettings(topic.settings!, selection, ends.whyNotSetting));
+    const configs = kept.configs ?? [
+      ...settingChanges(copiedSettings(topic.settings!, selection, ends.whyNotSetting)),
+      ...tiering.changes(topic.settings!),
+    ];
     return {
       name: topic.name,
       mirror: newMirror(topic, { ...survey, mirrors: { ...survey.mirrors, nowMs } }),

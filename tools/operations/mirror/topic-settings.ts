@@ -54,10 +54,21 @@ export function failoverEndsIn(settings: TopicSettings | undefined): number[] {
   return splitList(settings.values.get(mirrorSettings.ends) ?? "").map(Number);
 }
 
+export function isCompacted(settings: TopicSettings | undefined): boolean {
+  return settings?.values.get("cleanup.policy")?.includes("compact") === true;
+}
+
+export function isTiered(settings: TopicSettings | undefined): boolean {
+  return settings?.values.get("remote.storage.enable")?.trim().toLowerCase() === "true";
+}
+
+export const ofTiering =
+  /^(remote\.storage\.enable|remote\.log\.(copy|delete\.on)\.disable|local\.retention\..*)$/;
+
 /** How long tombstones are sure to be kept; Infinity if the topic is not compacted. */
 export function tombstoneMsOf(settings: TopicSettings | undefined): number {
-  if (!settings?.values.get("cleanup.policy")?.includes("compact")) return Number.POSITIVE_INFINITY;
-  return Number(settings.values.get("delete.retention.ms") ?? 0);
+  if (!isCompacted(settings)) return Number.POSITIVE_INFINITY;
+  return Number(settings!.values.get("delete.retention.ms") ?? 0);
 }
 
 const ofReplication = /^(min\.insync\.replicas|unclean\.leader\.election\.enable|.*\.throttled\.replicas)$/;
@@ -69,6 +80,7 @@ export interface CopiedSettings extends TopicSettings {
   readonly left: readonly string[];
 }
 
+/** Without those of tiered storage, which `CopyTiering` decides. */
 export function copiedSettings(
   source: TopicSettings,
   { excludeSettings }: Selection,
@@ -84,7 +96,7 @@ export function copiedSettings(
   const values = new Map<string, string>();
   const left: string[] = [];
   for (const [name, value] of all) {
-    if (isExcluded(name)) continue;
+    if (isExcluded(name) || ofTiering.test(name)) continue;
     const reason = ofReplication.test(name)
       ? "replication follows this cluster's defaults"
       : whyNotSetting(name, value);
@@ -97,8 +109,10 @@ export function copiedSettings(
 
 /** A default of the source is set only where the target's differs. Without `present`, for a new topic. */
 export function settingChanges(wanted: TopicSettings, present?: TopicSettings): [string, string][] {
-  return [...wanted.values].filter(
-    ([name, value]) =>
-      (wanted.own.has(name) && !present?.own.has(name)) || (present && present.values.get(name) !== value),
-  );
+  return [...wanted.values].filter(([name, value]) => {
+    if (wanted.own.has(name)) return !present?.own.has(name) || present.values.get(name) !== value;
+    // A tiered topic has smaller segments by default, so that it fits on small disks.
+    if (name === "segment.bytes" && isTiered(present)) return false;
+    return present !== undefined && present.values.get(name) !== value;
+  });
 }

@@ -7,6 +7,7 @@ import { alterConfigs } from "../../../client/admin/config-calls.ts";
 import { createPartitions } from "../../../client/admin/topic-calls.ts";
 import { areDifferentTopics } from "../../../client/cluster/metadata-cache.ts";
 import type { TopicMirror } from "../../../proto/mirror.ts";
+import { CopyTiering } from "./copy-tiering.ts";
 import type { MirrorEnds } from "./ends.ts";
 import { alterMirrors, changeOf, logsInState, tryAlterMirrors } from "./mirror-calls.ts";
 import type { Selection } from "./selection.ts";
@@ -85,6 +86,8 @@ export async function syncSettings(
     ends.target,
     followed.map(({ name }) => name),
   );
+  const sources = followed.map(({ settings }) => settings);
+  const tiering = await CopyTiering.of(ends.target, sources, selection);
   const { clusterId } = ends.target.cluster.cache;
   return await forEachTopic(followed, async ({ name, settings, target }) => {
     const present = read.get(name);
@@ -94,6 +97,7 @@ export async function syncSettings(
     // On the way back, the source's own settings include this cluster's defaults, which a mirror has pinned.
     const isBack = target!.mirror!.origins.slice(0, -1).some((one) => one.startsWith(`${clusterId}:`));
     const changes = settingChanges({ values, own: isBack ? new Set() : own }, present);
+    changes.push(...tiering.changes(settings, present));
     if (changes.length > 0)
       await alterConfigs(
         ends.target,
