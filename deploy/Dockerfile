@@ -19,7 +19,8 @@ WORKDIR /build
 COPY package.json package-lock.json ./
 RUN [ "$PACKAGE" = context ] || npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
-# Drivers for the database and S3 connectors, and for backups. Their versions and hashes come from package-lock.json.
+# Drivers for the database and S3 connectors, backups and tiered storage. Their versions and hashes come from
+# package-lock.json.
 ARG CONNECTORS="pg mysql2 @aws-sdk/client-s3 hyparquet-writer"
 RUN [ "$PACKAGE" = context ] || { npm run build && node scripts/install-for-image.ts $CONNECTORS; }
 # Type declarations, the dependencies' source maps and binaries for other platforms make up a third of the size.
@@ -36,11 +37,12 @@ LABEL org.opencontainers.image.title="Ottla" \
       org.opencontainers.image.description="Kafka for TypeScript: one node of a cluster" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="${VERSION}"
-# All but the first folder are where configurations written for Kafka's images keep data and settings. A volume mounted
-# there inherits the folder's owner.
-RUN mkdir -p /var/lib/ottla /var/lib/kafka/data /tmp/kraft-combined-logs /tmp/kafka-logs /bitnami/kafka \
-      /mnt/shared/config /opt/ottla \
- && chown -R 1000:1000 /var/lib/ottla /var/lib/kafka /tmp/kraft-combined-logs /tmp/kafka-logs /bitnami /mnt/shared \
+# All but the first two folders are where configurations written for Kafka's images keep data and settings. A volume
+# mounted there inherits the folder's owner.
+RUN mkdir -p /var/lib/ottla /var/lib/ottla-remote /var/lib/kafka/data /tmp/kraft-combined-logs /tmp/kafka-logs \
+      /bitnami/kafka /mnt/shared/config /opt/ottla \
+ && chown -R 1000:1000 /var/lib/ottla /var/lib/ottla-remote /var/lib/kafka /tmp/kraft-combined-logs /tmp/kafka-logs \
+      /bitnami /mnt/shared \
  && ln -s /opt/ottla/bin/ottla.mjs /usr/local/bin/ottla
 # Health checks and scripts in Compose files call Kafka's tools at the paths of Kafka's images.
 RUN mkdir -p /opt/kafka/bin /opt/bitnami/kafka \

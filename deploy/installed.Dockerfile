@@ -12,7 +12,7 @@ COPY . .
 RUN npm pkg delete devDependencies scripts peerDependencies peerDependenciesMeta \
  && npm install --ignore-scripts --no-audit --no-fund @aws-sdk/client-s3@3 \
  && ln -s /opt/ottla/bin/ottla.mjs /usr/local/bin/ottla \
- && mkdir /var/lib/ottla && chown 1000:1000 /var/lib/ottla
+ && mkdir /var/lib/ottla /var/lib/ottla-remote && chown 1000:1000 /var/lib/ottla /var/lib/ottla-remote
 ENV NODE_ENV=production
 USER 1000:1000
 VOLUME ["/var/lib/ottla"]

@@ -102,6 +102,18 @@ const backup = (every: number, resumesAt = 0): History => ({
     60 * (minute >= 60 && minute < resumesAt ? minute - 60 : minute % every),
 });
 
+/** Of 100 reads a minute, this many fail from minute 60 to `endsAt`. */
+const failingReads = (failing: number, endsAt = minutes): History => ({
+  [of("ottla_remote_requests_total", { operation: "get" })]: (minute) => 100 * minute,
+  [of("ottla_remote_errors_total", { operation: "get" })]: (minute) =>
+    failing * Math.max(0, Math.min(minute, endsAt) - 60),
+});
+
+const uploadsResumeAt = (resumed: number): History => ({
+  [of("ottla_remote_upload_overdue_seconds")]: (minute) =>
+    minute >= 60 && minute < resumed ? 60 * (minute - 60) : 0,
+});
+
 describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () => {
   it.each<[string, History, string[]]>([
     ["a rolling restart of 48 minutes", rollingRestart(78), []],
@@ -207,6 +219,16 @@ describe("the rules", { timeout: 60_000, ...skipWhen(missingPrometheus) }, () =>
         [of("ottla_mirror_problems", { instance: "1" })]: () => 1,
       },
       [],
+    ],
+    ["a store that is down for five minutes", { ...failingReads(100, 65), ...uploadsResumeAt(65) }, []],
+    ["a store that fails a request now and then", failingReads(1), []],
+    ["a store that refuses reads", failingReads(100), ["RemoteStoreFailing"]],
+    ["uploads that stall", uploadsResumeAt(90), ["UploadsOverdue"]],
+    ["a dormant tiering setting", { [of("ottla_node_problems", { kind: "tiering-dormant" })]: () => 1 }, []],
+    [
+      "paused deletions in the store",
+      { [of("ottla_node_problems", { kind: "remote-deletion-paused" })]: () => 1 },
+      ["NodeProblem"],
     ],
     ["a backup every two hours", backup(120), []],
     ["a backup that stalls", backup(5, 90), ["BackupStale"]],

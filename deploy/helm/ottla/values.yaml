@@ -118,6 +118,15 @@ persistence:
   accessModes: [ReadWriteOnce]
   annotations: {}
 
+# Where topics with remote.storage.enable=true keep their old records. See docs/operate/tiered-storage.md.
+tieredStorage:
+  # Set one of the two: s3://BUCKET/PREFIX, or a ReadWriteMany PersistentVolumeClaim, which all nodes mount.
+  url: ""
+  existingClaim: ""
+  # A secret whose keys become variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and, for other stores than
+  # Amazon's, AWS_ENDPOINT_URL. Restart the pods after a change. For a cloud role, use serviceAccount.annotations.
+  credentialsSecret: ""
+
 resources:
   requests:
     cpu: 500m

@@ -153,7 +153,7 @@ groups:
       - alert: OttlaNodeProblem
         expr: |-
           ottla_node_problems{ottla_cluster!="", kind!~"logs-set-aside|directory-outdated|voters-unlisted",
-            kind!~"compression-dormant|slow-broker|slow-peer",
+            kind!~"compression-dormant|tiering-dormant|slow-broker|slow-peer",
             kind!~"no-quorum|below-min-isr|commits-stalled|disk-full|directory-failed|directory-missing"} > 0
         for: 5m
         labels: { severity: warning }
@@ -161,6 +161,31 @@ groups:
           summary: '{{ or $labels.pod $labels.instance }} reports {{ $labels.kind }}.'
           description: "`ottla cluster status` prints the details and the remedy."
           runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlanodeproblem'
+
+      # The window bridges a change of leaders.
+      - alert: OttlaUploadsOverdue
+        expr: |-
+          max by (ottla_cluster) (max_over_time(ottla_remote_upload_overdue_seconds{ottla_cluster!=""}[2m])) > 600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Uploads to the remote store are {{ $value | humanizeDuration }} overdue, so local disks are filling.'
+          description: "Run `ottla cluster status`. Check the store, the upload limit and open transactions."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlauploadsoverdue'
+
+      # A healthy bucket fails a few requests too.
+      - alert: OttlaRemoteStoreFailing
+        expr: |-
+          rate(ottla_remote_errors_total{ottla_cluster!=""}[5m])
+            / rate(ottla_remote_requests_total{ottla_cluster!=""}[5m]) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: >-
+            The remote store fails {{ $value | humanizePercentage }} of the {{ $labels.operation }} requests of
+            {{ or $labels.pod $labels.instance }}.
+          description: "`ottla cluster status` and the broker's log have the error. Check the store and its credentials."
+          runbook_url: '{{ or $externalLabels.ottla_docs "docs" }}/operate/alerts.md#ottlaremotestorefailing'
 
       - alert: OttlaMemoryHigh
         expr: |-

@@ -19,6 +19,16 @@
 {{- if hasKey .Values.config "ottla.brokers.per.node" -}}
 {{- fail "config: set brokersPerNode instead of ottla.brokers.per.node, so that the chart opens the ports of all brokers" -}}
 {{- end -}}
+{{- $tiered := default dict .Values.tieredStorage -}}
+{{- if and $tiered.url $tiered.existingClaim -}}
+{{- fail "set either tieredStorage.url or tieredStorage.existingClaim, not both" -}}
+{{- end -}}
+{{- if and $tiered.credentialsSecret (not $tiered.url) -}}
+{{- fail "tieredStorage.credentialsSecret needs tieredStorage.url; set that to s3://BUCKET/PREFIX" -}}
+{{- end -}}
+{{- if and (or $tiered.url $tiered.existingClaim) (hasKey .Values.config "ottla.remote.url") -}}
+{{- fail "config: ottla.remote.url is set by tieredStorage; remove it from config" -}}
+{{- end -}}
 {{- $brokers := int (include "ottla.brokersMax" .) -}}
 {{- $offset := ternary (int .Values.security.portOffset) 0 .Values.security.enabled -}}
 {{- if .Values.external.enabled -}}

@@ -188,6 +188,9 @@ spec:
         {{- end }}
         {{- end }}
         {{- end }}
+      {{- with (.Values.tieredStorage).credentialsSecret }}
+      envFrom: [{ secretRef: { name: {{ quote . }} } }]
+      {{- end }}
       env:
         - name: POD_NAME
           valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -260,6 +263,9 @@ spec:
         - { name: tls, mountPath: /var/run/ottla/tls, readOnly: true }
         - { name: admin, mountPath: /var/run/ottla/admin, readOnly: true }
         {{- end }}
+        {{- if (.Values.tieredStorage).existingClaim }}
+        - { name: tiered-storage, mountPath: /var/lib/ottla-remote }
+        {{- end }}
         {{- with .Values.extraVolumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -292,6 +298,10 @@ spec:
     {{- if not .Values.persistence.enabled }}
     - name: data
       emptyDir: {}
+    {{- end }}
+    {{- with (.Values.tieredStorage).existingClaim }}
+    - name: tiered-storage
+      persistentVolumeClaim: { claimName: {{ quote . }} }
     {{- end }}
     {{- with .Values.extraVolumes }}
     {{- toYaml . | nindent 4 }}

@@ -13,6 +13,10 @@
 {{/* The properties that all nodes share. */}}
 {{- define "ottla.settings" -}}
 {{- include "ottla.configLines" . -}}
+{{- $tiered := default dict .Values.tieredStorage -}}
+{{- if or $tiered.url $tiered.existingClaim }}
+ottla.remote.url={{ default "/var/lib/ottla-remote" $tiered.url }}
+{{- end -}}
 {{- $names := keys .Values.config -}}
 {{- range .Values.extraEnv }}{{ $names = append $names .name }}{{ end -}}
 {{- if .Values.security.enabled -}}
