@@ -27,7 +27,7 @@ export interface LogRead extends TopicPartition {
 
 export interface ReadOptions {
   readonly fetchBytes: number;
-  /** How long a partition may fail before it is given up. */
+  /** How long a partition may fail, once no other is being read, before it is given up. */
   readonly patienceMs: number;
   /**
    * Called after each response with the size of its records. Reading waits for it, and ends if it rejects.
@@ -50,9 +50,11 @@ export async function readLogs<Read extends LogRead>(
 ): Promise<Map<Read, Error>> {
   const { cluster } = calls;
   const errors = new Map<Read, Error>();
-  const failing = new Map<Read, { offset: number; sinceMs: number }>();
+  /** Since when. */
+  const failing = new Map<Read, number>();
   for (let left = reads.filter(({ isDone }) => !isDone); left.length > 0; ) {
     const failed = new Map<Read, Error>();
+    const offsets = left.map(({ fetchOffset }) => fetchOffset);
     const byLeader = Map.groupBy(
       left,
       (one) => cluster.cache.partition(one.topic, one.partition)?.leader ?? -1,
@@ -61,14 +63,16 @@ export async function readLogs<Read extends LogRead>(
       readFrom(calls, leader, led, failed, options),
     );
     const nowMs = clock.monotonicMs();
+    // This may move a position back, to a batch that is read again, so it comes before the comparison.
+    for (const read of failed.keys()) read.interrupt?.();
+    // Reading the others can take hours, in which a partition gets only one attempt.
+    if (left.some(({ fetchOffset }, at) => fetchOffset > offsets[at]!)) failing.clear();
     for (const [read, error] of failed) {
-      read.interrupt?.();
-      if (failing.get(read)?.offset !== read.fetchOffset)
-        failing.set(read, { offset: read.fetchOffset, sinceMs: nowMs });
+      if (!failing.has(read)) failing.set(read, nowMs);
       const isDeleted =
         cluster.cache.errorOf(read.topic) === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ||
         areDifferentTopics(cluster.cache.topic(read.topic)?.topicId, read.topicId);
-      const isLate = nowMs - failing.get(read)!.sinceMs >= options.patienceMs;
+      const isLate = nowMs - failing.get(read)! >= options.patienceMs;
       if (isDeleted || isLate || !isRetriable(error)) errors.set(read, error);
     }
     left = [...failed.keys()].filter((one) => !errors.has(one));
@@ -103,12 +107,14 @@ async function readFrom<Read extends LogRead>(
         const batches = wholeBatches(row?.records ?? new Uint8Array(0));
         bytes += batches.length;
         if (batches.length > 0) read.take(batches);
-        // Only the first partition of a request is sure to get a batch, however large.
-        else if (read === some[0] && !row?.errorCode) throw notAvailable(read);
       } catch (error) {
         failed.set(read, asError(error));
       }
     }
+    // A response is sure to have one batch, however large. With tiered storage, it may be any partition's.
+    const first = some[0]!;
+    if (bytes === 0 && !rows.get(topicPartitionKey(first))?.errorCode && !failed.has(first))
+      failed.set(first, notAvailable(first));
     await options.afterFetch?.(bytes);
   }
 }
