@@ -392,6 +392,7 @@ export class RecordFetcher {
   ): void {
     const { topic, partition } = reader;
     const code = result.errorCode;
+    reader.isUnavailable = code === ErrorCode.REPLICA_NOT_AVAILABLE;
     const error = brokerError(
       `read ${topic}-${partition} at offset ${reader.fetchOffset}`,
       code,

@@ -78,6 +78,8 @@ export class PartitionReader {
   endSeenMs = Number.NEGATIVE_INFINITY;
   /** An iteration reads up to here, exclusive. */
   #goal = Number.POSITIVE_INFINITY;
+  /** True if the leader's last response was REPLICA_NOT_AVAILABLE. The fetcher sets it. */
+  isUnavailable = false;
   #emptyResponses = 0;
   /** When leaders first reported a log end before the position. A successful fetch resets it. */
   #beyondEndSinceMs: number | null = null;
@@ -339,6 +341,7 @@ export class PartitionReader {
    */
   fetched(response: FetchResponsePartitionData | null, isEmpty: boolean | null): void {
     this.#failures = 0;
+    this.isUnavailable = false;
     this.#beyondEndSinceMs = null;
     if (response !== null) {
       this.#highWatermark = response.highWatermark;

@@ -92,7 +92,8 @@ export class ReadingCheck<R> implements HealthCheck {
     if (reader.isWaiting) return "a schema is not available";
     const leader = cache.broker(this.#leaderOf(reader));
     if (leader === null) return cache.failureOf(reader.topic)?.message ?? "there is no leader";
-    return `the leader, broker ${leader.id} at ${addressText(leader)}, does not serve it`;
+    const cause = reader.isUnavailable ? " (REPLICA_NOT_AVAILABLE, as when tiered storage is down)" : "";
+    return `the leader, broker ${leader.id} at ${addressText(leader)}, does not serve it${cause}`;
   }
 
   #unprocessed(readers: readonly PartitionReader[], limitMs: number): Finding | null {

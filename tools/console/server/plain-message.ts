@@ -13,5 +13,7 @@ export function plainMessage(message: string): string {
 export function offlineReason(message: string): string {
   if (/NOT_LEADER_OR_FOLLOWER|LEADER_NOT_AVAILABLE/.test(message))
     return "No broker can confirm that it is the leader.";
+  if (message.includes("REPLICA_NOT_AVAILABLE"))
+    return "The leader cannot read it now. For a tiered topic, the remote store is slow or failing.";
   return message.includes("ECONNREFUSED") ? "The leader is down." : message;
 }
