@@ -43,10 +43,9 @@ export function Partitions({ topic, layout, logs }: PartitionsProps): ReactNode 
           ...numberColumn("Upload lag", (row) => tierOf(row)?.uploadLagBytes),
           cell: (row) => uploadLag(tierOf(row)),
           width: 132,
-          isMinor: true,
         },
       ]
-    : [numberColumn("Size", sizeOf, bytes)];
+    : [{ ...numberColumn("Records, at most", recordsOf), width: 132 }, numberColumn("Size", sizeOf, bytes)];
   const columns: Column<PartitionLayout>[] = [
     {
       title: "Partition",
@@ -74,7 +73,6 @@ export function Partitions({ topic, layout, logs }: PartitionsProps): ReactNode 
     },
     { ...numberColumn("First offset", ({ partition }) => logs?.[partition]?.start), isMinor: true },
     numberColumn("End offset", ({ partition }) => logs?.[partition]?.end),
-    { ...numberColumn("Records, at most", recordsOf), width: 132 },
     ...sizes,
   ];
   const actions = (!topic.isInternal || topic.owner !== null) && (
