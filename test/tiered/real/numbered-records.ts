@@ -46,13 +46,7 @@ const programs = {
   Java: (bootstrap: string, topic: string) =>
     runJava(new URL("Reader.java", import.meta.url), [bootstrap, topic]),
   kcat(bootstrap: string, topic: string) {
-    const settings = [
-      "isolation.level=read_committed",
-      "auto.offset.reset=error",
-      "check.crcs=true",
-      // It must not have fetched the whole history when a test pauses it.
-      "queued.max.messages.kbytes=16384",
-    ];
+    const settings = ["isolation.level=read_committed", "auto.offset.reset=error", "check.crcs=true"];
     const args = ["-C", "-e", "-q", "-b", bootstrap, "-t", topic, "-o", "beginning", "-f", "%p %k %S\n"];
     return new Program("kcat", "kcat", [...args, ...settings.flatMap((one) => ["-X", one])]);
   },

@@ -15,8 +15,8 @@ import { missingJava } from "./programs.ts";
 
 const MiB = 2 ** 20;
 const topic = "history";
-/** Several times what the broker's cache and a client's buffers hold. */
-const historyBytes = 200e6;
+/** Twice what the broker's cache and kcat's queue hold together. */
+const historyBytes = 250e6;
 const pauseAt = 10_000;
 const polling = { intervalMs: 200, retriesErrors: true };
 

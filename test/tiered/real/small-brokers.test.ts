@@ -30,7 +30,7 @@ const size =
         segmentBytes: 32 * MiB,
         rate: 100e6,
         rounds: 3,
-        minutes: 40,
+        minutes: 60,
       }
     : {
         bytes: 1e9,
@@ -44,7 +44,7 @@ const size =
 const memoryBytes = 512e6;
 const topic = "history";
 const ids = [1, 2, 3];
-const patiently = { timeoutMs: 180_000, intervalMs: 200 };
+const patiently = { timeoutMs: (size.minutes * 60_000) / 4, intervalMs: 200 };
 
 class Trial {
   readonly #running: RunningCluster;
