@@ -45,6 +45,8 @@ describe("the commands", { timeout: 180_000 }, () => {
     expect(await tiersOf(cluster, "plain")).toEqual([]);
 
     await cluster.createTopic("single", { replicaAssignments: [[1], [3]], configs: tiered });
+    await cluster.broker(3).pause();
+    expect(await tiersOf(cluster, "single")).toMatchObject([{ remoteBytes: 0 }, null]);
     await cluster.broker(3).kill();
     expect(await tiersOf(cluster, "single")).toMatchObject([{ remoteBytes: 0 }, null]);
     for (const command of ["topic describe single", "cluster status"])

@@ -30,6 +30,8 @@ describe("the copy of a tiered topic", { timeout: 240_000 }, () => {
     const configs = { ...tiered, "remote.log.delete.on.disable": "true" };
     for (const name of ["changed", "off"]) await source.cluster.createTopic(name, { configs });
     for (const name of ["later", "only-here"]) await source.cluster.createTopic(name);
+    const plan = await run(target.cluster, `mirror plan --from ${source.cluster.bootstrap}`);
+    expect(plan.out).toContain("only their local retention needs disks: changed, off\n");
     await using _mirror = mirror(source.cluster, target.cluster);
     for (const name of ["changed", "off"])
       await expect.poll(() => ownSettings(target.cluster, name), patient).toEqual(copied);

@@ -58,7 +58,7 @@ const actionTexts: Readonly<Record<string, string>> = {
 };
 
 function planText(planned: MirrorPlan): string {
-  const { topics, groups, repeats, differences, acls, freeBytes, leftBehind, conflicts } = planned;
+  const { topics, tiered, groups, repeats, differences, acls, freeBytes, leftBehind, conflicts } = planned;
   const sum = (of: "partitions" | "offsets" | "bytes"): number =>
     topics.reduce((all, one) => all + (one[of] ?? 0), 0);
   const size =
@@ -77,6 +77,7 @@ function planText(planned: MirrorPlan): string {
     listText("To copy", [
       `topics: ${topics.length} (partitions: ${sum("partitions")}, offsets: ${countText(sum("offsets"))})`,
       `size: ${size}${freeBytes === null ? "" : `; the target has ${bytesText(freeBytes)} free`}`,
+      ...(tiered.length > 0 ? [`tiered, so only their local retention needs disks: ${someOf(tiered)}`] : []),
       `groups: ${someOf(groups, 10) || "none"}`,
       `ACLs: ${acls}`,
     ]),

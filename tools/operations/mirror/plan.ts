@@ -33,6 +33,8 @@ export interface MirrorPlan {
   readonly sourceClusterId: string;
   readonly targetClusterId: string;
   readonly topics: readonly PlannedTopic[];
+  /** The new topics that will be tiered here. */
+  readonly tiered: readonly string[];
   readonly groups: readonly string[];
   /** What share groups would run again after a move now. */
   readonly repeats: readonly string[];
@@ -90,6 +92,11 @@ export async function planMirror(ends: MirrorEnds, selection: Selection): Promis
       const offsets = logEnds.get(name)! - starts.get(name)!;
       return { name, action, partitions: source!.partitions, offsets, bytes: sizes.get(name) ?? null };
     }),
+    tiered: copied
+      .filter(
+        ({ action, settings }) => action === "create" && settings && tiering.changes(settings).length > 0,
+      )
+      .map(({ name }) => name),
     groups: groups.all,
     repeats: await groups.repeats(ends.target),
     differences: [...streamsProtocolTexts(groups.streams), ...(await brokerDifferences(ends))],

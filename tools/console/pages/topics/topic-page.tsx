@@ -67,9 +67,11 @@ export function TopicPage(): ReactNode {
                 </>
               )}
               <Figure label="Records in">{rate(logs?.perSecond)}</Figure>
-              <Figure label="Cleanup">
-                <Text>{logs?.cleanup ?? "–"}</Text>
-              </Figure>
+              {!logs?.tiering && (
+                <Figure label="Cleanup">
+                  <Text>{logs?.cleanup ?? "–"}</Text>
+                </Figure>
+              )}
             </Figures>
             <Tabs tabs={tabs} keep={{ name }} />
             {tab === "records" && (
