@@ -44,7 +44,7 @@ export class BucketFaults {
   }
 
   #planNext(): void {
-    this.#after(this.#random.between(500, 5_000), () => {
+    this.#after(this.#random.between(300, 4_000), () => {
       this.#inject(this.#random.pick(this.#plan.troubles));
       this.#planNext();
     });
@@ -52,8 +52,10 @@ export class BucketFaults {
 
   #inject(kind: BucketTrouble): void {
     const store = this.#store;
-    const node = this.#random.pick(this.#cluster.brokers);
-    const forMs = this.#random.between(200, 3_000);
+    const { brokers } = this.#cluster;
+    const leaders = brokers.filter(({ running }) => running?.brokerServer?.tiering.led().length);
+    const node = this.#random.pick(leaders.length > 0 ? leaders : brokers);
+    const forMs = this.#random.between(500, 2_500);
     const during = <T extends object>(target: T, trouble: Partial<T>, calm: Partial<T>): void => {
       Object.assign(target, trouble);
       this.#after(forMs, () => Object.assign(target, calm));

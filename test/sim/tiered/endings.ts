@@ -65,6 +65,10 @@ export async function catchUp(load: TieredLoad): Promise<void> {
 }
 
 export async function emptyBucket({ deps }: TieredLoad): Promise<void> {
-  const leftovers = (): string[] => deps.tiers.bucket.leftovers(deps.plan.awaitsRetired);
+  const { view, tiers, plan } = deps;
+  const leftovers = (): string[] => [
+    ...tiers.bucket.leftovers(plan.awaitsRetired),
+    ...(plan.awaitsRetired ? view.latest.retiredTiers : []),
+  ];
   await until(deps, "tiered: deleted records leave the bucket", leftovers, sweptWithinMs);
 }

@@ -162,7 +162,7 @@ export class TieredLoad {
 
   /** Gives a new topic some objects, and then drops them in one of three ways. */
   async #retire(name: string): Promise<void> {
-    const { env, bootstrap, plan } = this.deps;
+    const { env, bootstrap, plan, view } = this.deps;
     const random = this.#random;
     const configs = { ...plan.topicSettings, "min.insync.replicas": "2" };
     await this.#admin.createTopics([{ name, partitions: 1, replicationFactor: 3, configs }]);
@@ -172,8 +172,10 @@ export class TieredLoad {
       deliveryTimeoutMs: 4_000,
       requestTimeoutMs: 2_000,
     });
+    const hasObjects = (): boolean =>
+      Boolean(pointerOf(view.latest, findTopic(view.latest, name)?.topicId ?? "", 0)?.previousKey);
     const write = async (): Promise<void> => {
-      for (let left = 8; left > 0 && !this.#isOver; left--) {
+      for (let left = 20; left > 0 && !hasObjects() && !this.#isOver; left--) {
         await producer.send({ topic: name, value: "x".repeat(700) }).catch(() => {});
         await sleep(env.clock, random.between(0, 600));
       }

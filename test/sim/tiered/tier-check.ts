@@ -100,10 +100,10 @@ export class TierCheck {
       else if (end > startBefore) newestMs = Math.max(newestMs, batch.maxTimestamp(bytes!, 0));
     // As without tiering, the size of a log includes what is not committed yet.
     const tails = cluster.nodes.map((node) =>
-      this.#view
-        .logOf(node, name)
-        .batches(committed.end)
-        .reduce((sum, one) => sum + one.endPosition - one.position, 0),
+      [...this.#view.logOf(node, name).batches(committed.end)].reduce(
+        (sum, one) => sum + one.endPosition - one.position,
+        0,
+      ),
     );
     bytesLeft += Math.max(...tails);
     const wallMs = Math.max(...cluster.nodes.map(({ machine }) => machine.wallMs));
