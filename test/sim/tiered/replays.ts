@@ -14,6 +14,7 @@ import { type KeptBatch, nextVisible, recordsFrom } from "./history.ts";
 import type { TierCheck } from "./tier-check.ts";
 
 const timeouts = { requestTimeoutMs: 3_000, apiTimeoutMs: 4_000 };
+const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString("latin1");
 
 export interface ReplaysDeps {
   readonly env: ClientEnv;
@@ -128,7 +129,7 @@ export class Replays {
         const expected = nextVisible(batches, next, isolation);
         view.checks.hold(
           "tiered: a reader gets every visible record, and no other",
-          offset === expected?.offset && Buffer.compare(value!, expected.value!) === 0,
+          offset === expected?.offset && textOf(value) === textOf(expected.value),
           () =>
             `${topic}-${partition} from ${next}, ${isolation}: got ${offset}, expected ${expected?.offset}`,
         );
