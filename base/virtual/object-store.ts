@@ -28,6 +28,8 @@ export class VirtualBucket {
   readonly objects = new Map<string, Uint8Array>();
   /** Includes the requests that failed. */
   readonly requests: Record<RequestKind, number> = { put: 0, get: 0, list: 0, delete: 0 };
+  /** By reads from a position on. */
+  readBytes = 0;
   faults: BucketFaults = {};
   /** While true, every new request fails with a transient error. */
   isDown = false;
@@ -76,7 +78,11 @@ export class VirtualBucket {
       getRange: async (key, range, signal) => {
         checkKey(key);
         const [from, to] = "last" in range ? [-range.last] : [range.position, range.position + range.length];
-        return await call("get", key, signal, () => this.objects.get(key)?.slice(from, to) ?? null);
+        return await call("get", key, signal, () => {
+          const bytes = this.objects.get(key)?.slice(from, to) ?? null;
+          if (!("last" in range)) this.readBytes += bytes?.length ?? 0;
+          return bytes;
+        });
       },
       list: async (query, signal) => {
         checkPrefix(query.prefix);

@@ -4,7 +4,7 @@ import { splitList } from "../../base/text.ts";
 import type { Uuid } from "../../base/uuid.ts";
 import { configResourceTypes } from "../../proto/config-resources.ts";
 import { BrokerError } from "../../proto/errors.ts";
-import { findPartition, type MetadataImage } from "../metadata/image.ts";
+import { findPartition, hasRemoteStore, type MetadataImage } from "../metadata/image.ts";
 import { levelTooLow, metadataVersionOf, requiredVersion } from "../metadata/metadata-version.ts";
 import type { NewRecord } from "../metadata/records.ts";
 import {
@@ -55,8 +55,7 @@ export function tierRecordsFor(
 }
 
 function canTier(image: MetadataImage): boolean {
-  const hasStore = image.brokers.values().some(({ hasRemoteStore }) => hasRemoteStore);
-  return hasStore && metadataVersionOf(image) >= requiredVersion.tiering;
+  return hasRemoteStore(image) && metadataVersionOf(image) >= requiredVersion.tiering;
 }
 
 // ---- Requests of brokers ----

@@ -160,6 +160,13 @@ export function isActive(broker: BrokerImage | undefined): broker is BrokerImage
   return broker !== undefined && !broker.fenced && !broker.inControlledShutdown;
 }
 
+/** A controller of an earlier release drops the flag of a registration, so the marker counts too. */
+export function hasRemoteStore({ brokers, storeMarker }: MetadataImage): boolean {
+  return brokers
+    .values()
+    .some((broker) => broker.hasRemoteStore || storeMarker.foundBy.includes(broker.epoch));
+}
+
 /** Log directory of the replica on broker `id`; the zero uuid while it is unknown. */
 export function directoryOf(partition: Pick<PartitionImage, "replicas" | "directories">, id: number): Uuid {
   return partition.directories[partition.replicas.indexOf(id)] ?? zeroUuid;

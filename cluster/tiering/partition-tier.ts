@@ -64,6 +64,8 @@ export class PartitionTier implements RemoteLog {
   #sweptStart = 0;
   /** The next start to sweep up to, and since when it is known to be committed. */
   #nextSweep: { readonly start: number; readonly sinceMs: number } | null = null;
+  /** The last upload. If its commit fails, only that is repeated, since each upload leaves an object. */
+  #uploaded: { readonly after: number; readonly change: PointerChange } | null = null;
   #raising: { readonly start: number; readonly done: Promise<void> } | null = null;
   #lost: (Loss & { readonly atMs: number }) | null = null;
 
@@ -314,7 +316,14 @@ export class PartitionTier implements RemoteLog {
   }
 
   async #upload(): Promise<void> {
-    await this.#commit(await uploadObject(this.#bucket, this, this.partition.lastStableOffset));
+    if (this.#uploaded?.after !== this.pointer.sequence) {
+      const after = this.pointer.sequence;
+      this.#uploaded = {
+        after,
+        change: await uploadObject(this.#bucket, this, this.partition.lastStableOffset),
+      };
+    }
+    await this.#commit(this.#uploaded.change);
   }
 
   async #expireObjects(limits: RetentionLimits): Promise<void> {

@@ -1,6 +1,6 @@
 // shell: a leader's reads of one partition from the store. A read answers from memory, or starts a download
-// and throws NotLoadedError. Downloads outlive the requests that started them, so a retry always gets
-// further, however slow the store is. A sequential reader's next chunks are downloaded ahead of it.
+// and throws NotLoadedError. Downloads outlive the requests that started them, so a retry gets
+// further. A reader that is sequential and fast has its next chunks downloaded ahead of it.
 import { messageOf } from "../../base/message-of.ts";
 import { StoreError } from "../../base/store-error.ts";
 import { sleep } from "../../base/with-timeout.ts";
@@ -18,6 +18,8 @@ import { chunksOf, type PlacedChunk, type Span, type Trailer } from "./objects.t
 const retryMs = 500;
 const chunksPerRequestMax = 4;
 const chunksAheadMax = 16;
+/** A reader that takes longer for a chunk gains little from reading ahead, and would hold its memory. */
+const fastReaderMs = 1_000;
 /** Lookups by time that are in progress, or whose results wait for their requests. */
 const lookupsMax = 64;
 const lookupLifeMs = 60_000;
@@ -39,13 +41,15 @@ interface LoadedChunk extends HeldChunk {
   readonly aborted: Trailer["aborted"];
   /** How many chunks in a row were read before it. */
   streak: number;
+  firstReadMs: number | null;
 }
 
 interface Download {
   readonly base: number;
   /** Only `base + 1` until the chunks are known. */
   end: number;
-  isPlaced: boolean;
+  /** 0 until they are known. */
+  chunkCount: number;
   error: NotLoadedError;
 }
 
@@ -69,7 +73,7 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
   readonly #lookups = new Map<number, Lookup<TimeResult>>();
   #latest: Lookup<{ readonly timestamp: number; readonly end: number }> | null = null;
   /** The ends of the chunks that were last read to their end, with their streaks. */
-  readonly #streaks = new Map<number, number>();
+  readonly #streaks = new Map<number, { readonly streak: number; readonly untilMs: number }>();
 
   constructor(bucket: Bucket, partition: ReadPartition) {
     this.#bucket = bucket;
@@ -88,6 +92,11 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
 
   read({ from, upTo, maxBytes }: Parameters<RemoteLog["read"]>[0]): RemoteBatches {
     const chunk = holding(this.#chunks, from);
+    const run = this.#streaks.get(from);
+    // The wait for a download does not count against the reader.
+    if (run !== undefined && this.#nowMs <= run.untilMs)
+      this.#streaks.set(from, { ...run, untilMs: Number.POSITIVE_INFINITY });
+    else this.#streaks.delete(from);
     if (chunk === undefined) throw (holding(this.#downloads, from) ?? this.#download(from, 1)).error;
     const { batches } = chunk;
     let begin = 0;
@@ -111,11 +120,13 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
 
   #noteRead(chunk: LoadedChunk, isToEnd: boolean): void {
     chunk.usedMs = this.#nowMs;
-    chunk.streak = this.#streaks.get(chunk.base) ?? chunk.streak;
+    chunk.firstReadMs ??= this.#nowMs;
+    const isFast = this.#nowMs - chunk.firstReadMs <= fastReaderMs;
+    chunk.streak = this.#streaks.get(chunk.base)?.streak ?? (isFast ? chunk.streak : 0);
     this.#streaks.delete(chunk.base);
     if (isToEnd) {
       chunk.isRead = true;
-      this.#streaks.set(chunk.end, chunk.streak + 1);
+      this.#streaks.set(chunk.end, { streak: chunk.streak + 1, untilMs: this.#nowMs + fastReaderMs });
       if (this.#streaks.size > lookupsMax) this.#streaks.delete(this.#streaks.keys().next().value!);
       // Not at once, since a fetch that has to wait for memory reads the same records again.
       this.#bucket.deps.clock.endOfTurn(() => this.#bucket.memory.admitWaiting(this.#nowMs));
@@ -128,17 +139,17 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
     const { chunkBytes, memory, downloads } = this.#bucket;
     const wanted = read.streak === 0 ? 0 : Math.min(chunksAheadMax, 2 ** read.streak);
     let offset = read.end;
-    let bytes = 0;
-    for (;;) {
+    let ahead = 0;
+    while (ahead < chunksAheadMax) {
       const next = holding(this.#chunks, offset) ?? holding(this.#downloads, offset);
       if (next === undefined) break;
-      if ("isPlaced" in next && (!next.isPlaced || next.error.hasFailed)) return;
-      // The size of a download is an estimate.
-      bytes += "bytes" in next ? next.bytes : ((next.end - next.base) * read.bytes) / (read.end - read.base);
+      if ("batches" in next) next.usedMs = this.#nowMs;
+      else if (next.chunkCount === 0 || next.error.hasFailed) return;
+      ahead += "batches" in next ? 1 : next.chunkCount;
       offset = next.end;
     }
     const count = Math.min(wanted, chunksPerRequestMax);
-    if (count === 0 || bytes + count * chunkBytes > wanted * chunkBytes) return;
+    if (count === 0 || ahead + count > wanted) return;
     if (offset >= Math.min(this.#partition.localStart, this.#partition.pointer.end)) return;
     // Under a rate limit, readers that have nothing come first.
     if (downloads.isBehind || !memory.tryReserve(count * chunkBytes)) return;
@@ -147,7 +158,7 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
 
   /** `onPlaced` is given for a download whose memory is already reserved. */
   #download(from: number, count: number, onPlaced?: () => void): Download {
-    const download = { base: from, end: from + 1, isPlaced: false, error: new NotLoadedError() };
+    const download = { base: from, end: from + 1, chunkCount: 0, error: new NotLoadedError() };
     const load = async (): Promise<void> => {
       const object = await this.#objectAt(from);
       const trailer = await this.#bucket.trailer(this.#partition.prefix, object.key);
@@ -157,7 +168,7 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
         bytes += one.bytes;
         return at === 0 || bytes <= count * this.#bucket.chunkBytes;
       });
-      Object.assign(download, { end: chunks.at(-1)!.end, isPlaced: true });
+      Object.assign(download, { end: chunks.at(-1)!.end, chunkCount: chunks.length });
       const loading = this.#loadChunks(trailer, chunks);
       onPlaced?.();
       for (const [at, batches] of (await loading).entries()) this.#hold(chunks[at]!, batches, trailer);
@@ -202,6 +213,7 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
       ...times,
       isRead: false,
       streak: 0,
+      firstReadMs: null,
       drop,
     };
     this.#chunks.add(chunk);

@@ -15,6 +15,7 @@ import type { TieringDeps } from "./deps.ts";
 
 const checkEveryMs = 60_000;
 const checkAgainMs = 2_000;
+const renewEveryMs = 3_600_000;
 /** Transient errors are reported once they have lasted this long. */
 const patienceMs = 5_000;
 /** An error is forgotten after this long without another attempt. */
@@ -51,10 +52,12 @@ export class StoreLink {
   /** A broker may replace a marker that it cannot find once, at its start, and only in an unused store. */
   #mayReplaceMarker = true;
   #isChecking = false;
+  #renewAtMs: number;
   #checkedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: TieringDeps) {
     this.#deps = deps;
+    this.#renewAtMs = deps.store === null ? 0 : deps.clock.monotonicMs() + renewEveryMs;
     this.#store = deps.store && retryingStore(deps.store, { env: deps, patienceMs: 0 });
     const counter = (name: string, help: string, labels: string[] = []): Counter =>
       deps.metrics.counter(`ottla_remote_${name}_total`, help, labels);
@@ -207,6 +210,16 @@ export class StoreLink {
       });
   }
 
+  /**
+   * As the oldest object, the marker would be the first that a bucket's lifecycle rule removes. A folder is
+   * left alone, because it could be unmounted between the check and this write.
+   */
+  async #renewMarker(name: string): Promise<void> {
+    if (!this.url.startsWith("s3:") || this.#checkedMs < this.#renewAtMs) return;
+    await this.put(this.#markerKey(name), [content]);
+    this.#renewAtMs = this.#checkedMs + renewEveryMs;
+  }
+
   async #check(): Promise<void> {
     const { image, broker, random, commit } = this.#deps;
     const { name } = image().storeMarker;
@@ -226,6 +239,7 @@ export class StoreLink {
     }
     if (!this.#canWrite) await this.put(this.#markerKey(`probe-${broker.nodeId}`), [content]);
     this.#canWrite = true;
+    await this.#renewMarker(name);
     if (!image().storeMarker.foundBy.includes(broker.epoch))
       await commit({ kind: "marker", name, replaces: "" });
   }

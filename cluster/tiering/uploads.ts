@@ -13,7 +13,9 @@ export interface UploadPartition {
   readonly topicName: string;
   readonly log: ReplicaLog;
   readonly pointer: TierPointer;
-  /** Aborts when the leadership or the tier ends. */
+  /** False once the leadership or the tier has ended. */
+  readonly isActive: boolean;
+  /** Aborts within a second of that. */
   readonly signal: AbortSignal;
 }
 
@@ -32,14 +34,15 @@ export async function uploadObject(
   const draft = new ObjectDraft(codecs, pointer);
   const maxBytes = bucket.chunkBytes;
   while (draft.end < upTo && draft.bytes + maxBytes <= bucket.objectBytes) {
-    requireActive(signal);
+    requireActive(partition);
     await (log.preload({ from: draft.end, maxBytes }) ?? new Promise<void>((next) => clock.endOfTurn(next)));
-    requireActive(signal);
+    requireActive(partition);
     const batches = log.read({ from: draft.end, upTo, maxBytes, minOneBatch: true, isKept: true });
     if (batches.length === 0) break;
     draft.addChunk(2 * batches.length < batches.buffer.byteLength ? Buffer.from(batches) : batches);
   }
   if (draft.bytes === 0) throw new BrokerError("OFFSET_NOT_AVAILABLE", `no batch is stable at ${draft.end}`);
+  requireActive(partition);
   const aborted = log.abortedTransactions({ from: pointer.end, upTo: draft.end });
   const id = Buffer.from(random.bytes(6)).toString("hex");
   const trailer = draft.seal({ prefix, topic, id, nowMs: clock.wallMs(), history, aborted });
@@ -56,8 +59,9 @@ export async function uploadObject(
   };
 }
 
-function requireActive(signal: AbortSignal): void {
-  if (signal.aborted) throw new BrokerError("NOT_LEADER_OR_FOLLOWER", "the leadership has ended");
+/** The log of a replica that was removed must not be read: its folder is gone, or is another topic's. */
+function requireActive({ isActive }: UploadPartition): void {
+  if (!isActive) throw new BrokerError("NOT_LEADER_OR_FOLLOWER", "the leadership has ended");
 }
 
 /**
@@ -72,13 +76,13 @@ export async function compareWithStore(
   partition: UploadPartition,
   committed: TierPointer | null,
 ): Promise<PointerChange | null> {
-  const { prefix, log, pointer, signal } = partition;
+  const { prefix, log, pointer } = partition;
   const localStart = log.startOffset;
   const known = committed ?? emptyPointer(0);
   const bridges: string[] = [];
   let { sequence } = known;
   for await (const keys of bucket.link.list({ prefix, after: prefix + keysFrom(known.end) })) {
-    requireActive(signal);
+    requireActive(partition);
     for (const name of keys.map((key) => key.slice(prefix.length))) {
       const object = parseKey(name);
       if (object === null) continue;

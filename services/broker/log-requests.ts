@@ -5,6 +5,7 @@
 // (OffsetForLeaderEpoch), KIP-107 (DeleteRecords), KIP-113 and KIP-827 (DescribeLogDirs)
 
 import { waitForChange } from "../../base/with-timeout.ts";
+import { hasRemoteStore } from "../../cluster/metadata/image.ts";
 import { isRegistryTopic, registryOwnsTopic } from "../../cluster/metadata/schema-registry.ts";
 import { NotLoadedError } from "../../cluster/replication/remote-log.ts";
 import type { RequestContext } from "../../proto/broker-api.ts";
@@ -280,8 +281,8 @@ export function handleDescribeLogDirs(
   const { image } = deps.metadata;
   const hasTiers = asksForTiers && image.tiers.size > 0;
   const tiers = hasTiers ? [...describeTiers(directories, requested?.size ? requested : null)] : [];
-  const hasRemoteStore = asksForTiers && image.brokers.values().some((broker) => broker.hasRemoteStore);
-  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, results, problems, tiers, hasRemoteStore };
+  const hasStore = asksForTiers && hasRemoteStore(image);
+  return { throttleTimeMs: 0, errorCode: ErrorCode.NONE, results, problems, tiers, hasRemoteStore: hasStore };
 }
 
 function* describeTiers(

@@ -92,7 +92,11 @@ export function* tieringProblems(tiering: Tiering, image: MetadataImage): Genera
     const text =
       `its ottla.remote.url is not the store that the cluster uses. ${effect}. Give all brokers the same ` +
       "bucket, or a folder that is shared and mounted";
-    yield { kind: "remote-store-differs", text, detail: `${markerUrl} is missing` };
+    yield {
+      kind: "remote-store-differs",
+      text,
+      detail: `${markerUrl} is missing. If the other objects are there, it was deleted: put any file in its place`,
+    };
   }
   const losses = tiering.led().flatMap(({ loss, partition: { id } }) => {
     const command = `ottla topic delete-records ${id.topicName} --partition ${id.partition}`;

@@ -73,6 +73,19 @@ describe("the copy of a tiered topic", { timeout: 240_000 }, () => {
     expect(await ownSettings(target, "t")).toEqual({});
   });
 
+  it("keeps all records and follows the other settings if its source becomes compacted", async () => {
+    await using source = await Cluster.start({ brokers: 1 });
+    await using target = await startSite(temporaryFolder());
+    await source.createTopic("t", { configs: tiered });
+    await using _mirror = mirror(source, target.cluster);
+    await expect.poll(() => ownSettings(target.cluster, "t"), patient).toEqual(copied);
+    const set = { ...compacted, "max.message.bytes": "2000000" };
+    await source.admin().alterConfigs([{ subject: { type: "topic", name: "t" }, set }]);
+    await expect
+      .poll(() => ownSettings(target.cluster, "t", /^(cleanup|max\.message)/), patient)
+      .toEqual({ ...set, "cleanup.policy": "" });
+  });
+
   it("is never tiered if it is compacted", async () => {
     // Without a store, the source accepts both settings.
     await using source = await Cluster.start({ brokers: 1 });

@@ -98,12 +98,19 @@ export async function syncSettings(
     const isBack = target!.mirror!.origins.slice(0, -1).some((one) => one.startsWith(`${clusterId}:`));
     const changes = settingChanges({ values, own: isBack ? new Set() : own }, present);
     changes.push(...tiering.changes(settings, present));
-    if (changes.length > 0)
-      await alterConfigs(
-        ends.target,
-        [{ subject: { type: "topic", name }, set: Object.fromEntries(changes) }],
-        {},
-      );
+    const set = Object.fromEntries(changes);
+    const alter = (all: Record<string, string>): Promise<void> =>
+      alterConfigs(ends.target, [{ subject: { type: "topic", name }, set: all }], {});
+    if (changes.length === 0) return;
+    try {
+      await alter(set);
+    } catch (error) {
+      if (!set["cleanup.policy"] || !messageOf(error).includes("cannot use tiered storage")) throw error;
+      // Without a policy, the copy keeps at least what compaction would.
+      await alter({ ...set, "cleanup.policy": set["cleanup.policy"].includes("delete") ? "delete" : "" });
+      const remedy = "Delete the copy, and the mirror copies it again without tiering";
+      throw new Error(`its source is now compacted, which a tiered copy cannot be. ${remedy}`);
+    }
   });
 }
 
