@@ -110,7 +110,7 @@ describe("with the store away at first", { timeout: 180_000 }, () => {
       .mapValues((value) => value!.length)
       .to(topic("sizes", { key: string(), value: json<number>() }));
     await duringOutage("streamed", "Fetch", async () => {
-      await using _running = await app.start(cluster.connection);
+      await using _running = await app.start({ ...cluster.connection, stateFolder: temporaryFolder() });
       await until("all are there", async () => (await keysIn(cluster, "sizes")).length >= recordCount, {
         intervalMs: 500,
       });
