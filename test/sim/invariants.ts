@@ -64,6 +64,7 @@ export const invariants = [
   "tiered: a released object stays for file.delete.delay.ms",
   "tiered: unknown objects are left alone",
   "tiered: elections, writes and local reads continue while the bucket is down",
+  "tiered: the log of a removed replica is not read",
   "tiered: uploads catch up",
   "tiered: deleted records leave the bucket",
 

@@ -1,12 +1,13 @@
 // test: what a `tiered-` seed adds to a run. It tiers the topics of all other loads, and goes back in their
 // history while the bucket fails. An admin switches tiering off and on, and retires topics.
 import type { ClientEnv } from "../../../base/ports/env.ts";
+import { StoreError } from "../../../base/store-error.ts";
 import { uuidFromBytes } from "../../../base/uuid.ts";
 import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import { AdminClient } from "../../../client/admin/admin.ts";
 import { ProducerClient } from "../../../client/producer/producer.ts";
-import { findTopic } from "../../../cluster/metadata/image.ts";
+import { findTopic, type TopicImage } from "../../../cluster/metadata/image.ts";
 import type { ClusterView } from "../checks/cluster-view.ts";
 import type { Faults } from "../faults.ts";
 import type { Ledger } from "../ledger.ts";
@@ -44,6 +45,7 @@ export class TieredLoad {
   readonly #admin: AdminClient;
   #running: Promise<unknown> = Promise.resolve();
   #switches = 0;
+  #interruptions = 0;
   #isOver = false;
 
   constructor(deps: TieredDeps) {
@@ -70,6 +72,7 @@ export class TieredLoad {
       "local removals": tiers.localRemovals,
       "replicas restarted above the log start": tiers.restarts,
       switches: this.#switches,
+      "topics deleted during an upload": this.#interruptions,
       "unclean elections behind the bucket": this.unclean?.behindBucket ?? 0,
       ...Object.fromEntries(
         Object.entries(this.bucketFaults.counts).map(([kind, n]) => [`bucket ${kind}`, n]),
@@ -173,7 +176,7 @@ export class TieredLoad {
       requestTimeoutMs: 2_000,
     });
     const hasObjects = (): boolean =>
-      Boolean(pointerOf(view.latest, findTopic(view.latest, name)?.topicId ?? "", 0)?.previousKey);
+      Boolean(pointerOf(view.latest, findTopic(view.latest, name)?.topicId ?? "", 0)?.key);
     const write = async (): Promise<void> => {
       for (let left = 20; left > 0 && !hasObjects() && !this.#isOver; left--) {
         await producer.send({ topic: name, value: "x".repeat(700) }).catch(() => {});
@@ -181,7 +184,9 @@ export class TieredLoad {
       }
     };
     await write();
-    const way = random.pick(["delete", "disable", "empty"] as const);
+    const way = random.pick(["delete", "delete", "disable", "empty"] as const);
+    const topic = findTopic(view.latest, name);
+    if (way === "delete" && topic) await this.#interruptUpload(topic, producer);
     if (way === "delete") return await this.#admin.deleteTopics([name]);
     const deletes = String(way === "disable");
     await this.#set(name, { "remote.storage.enable": "false", "remote.log.delete.on.disable": deletes });
@@ -190,6 +195,25 @@ export class TieredLoad {
     await sleep(env.clock, random.between(0, 1_500));
     await this.#set(name, { "remote.storage.enable": "true" });
     await write();
+  }
+
+  /** Returns while an upload waits for the previous trailer, which a new leader has yet to load. */
+  async #interruptUpload({ topicId, name, partitions }: TopicImage, producer: ProducerClient): Promise<void> {
+    const { env, view } = this.deps;
+    const { leader, replicas } = partitions[0]!;
+    const others = replicas.filter((id) => id !== leader);
+    if (others.length < 2) return;
+    const reading = new AbortController();
+    let reads = 0;
+    view.cluster.remote!.slowReads.set(topicId, () => {
+      // The first read is that of retention, and would leave the trailer in the cache.
+      if (reads++ === 0) throw new StoreError("The store is unavailable.", { isTransient: true });
+      reading.abort();
+    });
+    await this.#admin.alterPartitionReassignments([{ topic: name, partition: 0, replicas: others }]);
+    await producer.send({ topic: name, value: "x" }).catch(() => {});
+    await sleep(env.clock, 3_000, reading.signal);
+    if (reading.signal.aborted) this.#interruptions++;
   }
 
   /** The partitions whose committed records are not all uploaded or deleted. */

@@ -36,6 +36,8 @@ export class RemoteStore {
   readonly reached = new Set<SimNode>();
   /** The chances that a read of records has a flipped bit, or finds no object. */
   readonly readFaults = { damaged: 0, missing: 0 };
+  /** By topic id: called when a read begins. Unless it throws, the read takes half a second longer. */
+  readonly slowReads = new Map<string, () => void>();
   onPut: (node: SimNode, key: string) => void = () => {};
   onDelete: (node: SimNode, key: string) => void = () => {};
   /** Reads of objects with records. */
@@ -79,8 +81,12 @@ export class RemoteStore {
         return call((store) => store.put(key, parts, signal));
       },
       get: async (key, signal) => this.#spoil(key, await call((store) => store.get(key, signal))),
-      getRange: async (key, range, signal) =>
-        this.#spoil(key, await call((store) => store.getRange(key, range, signal))),
+      getRange: async (key, range, signal) => {
+        const onRead = this.slowReads.get(nameOf(key)?.topicId ?? "");
+        onRead?.();
+        if (onRead) await sleep(env.clock, 500);
+        return this.#spoil(key, await call((store) => store.getRange(key, range, signal)));
+      },
       list: (query, signal) => call((store) => store.list(query, signal)),
       delete: (keys, signal) => {
         for (const key of keys) this.onDelete(node, key);

@@ -7,6 +7,7 @@ import type { BrokerApi } from "../../../proto/broker-api.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import type { RequestOf, ResponseOf } from "../../../proto/kafka/apis.ts";
 import type { ClusterView } from "../checks/cluster-view.ts";
+import { Violation } from "../invariants.ts";
 import { retentionTopic } from "../retention-load.ts";
 import type { SimNode } from "../sim-node.ts";
 import { BucketCheck, type PointerMove, pointerOf, type RemoteLog } from "./bucket-check.ts";
@@ -128,6 +129,7 @@ export class TierCheck {
     const before = this.#local.get(partition);
     if (before?.start === start && before.end === end && before.image === image) return;
     this.#local.set(partition, { start, end, image });
+    if (before === undefined) this.#watchReads(node, partition);
     if (start === (before?.start ?? 0)) return;
     const { topicId, topicName, partition: index } = partition.id;
     const { checks, latest, cluster } = this.#view;
@@ -159,6 +161,22 @@ export class TierCheck {
       blind.length === 0,
       () => `${text()}; the brokers ${blind} have never reached the bucket`,
     );
+  }
+
+  /** Such a read fails only if it has to use the disk, which is rare with these small logs. */
+  #watchReads(node: SimNode, partition: Partition): void {
+    const { log, id } = partition;
+    const { replicas } = node.running!.brokerServer!;
+    const read = log.read.bind(log);
+    log.read = (range) => {
+      const invariant = "tiered: the log of a removed replica is not read";
+      this.#view.checks.add(invariant);
+      if (replicas.partition(id.topicId, id.partition) !== partition)
+        this.#onViolation(
+          new Violation("wrong", invariant, new Error(`${id.topicName} on ${node.name}`).stack!),
+        );
+      return read(range);
+    };
   }
 
   /** Clients may hide a wrong OFFSET_OUT_OF_RANGE by asking again, so this reads the responses. */
