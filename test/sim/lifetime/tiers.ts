@@ -1,8 +1,10 @@
-// test: tiered storage in a `lifetime-tiered-` seed. The shop's topics keep only their newest records on disk.
+// test: tiered storage in a `lifetime-tiered-` seed. The shop's topics keep only a few records on disk.
 // The operator sets this up once, so mirrors and restores have to carry it to other clusters. Some clusters
 // share a bucket, even with the same cluster id.
 
 import { VirtualBucket } from "../../../base/virtual/object-store.ts";
+import type { AdminClient } from "../../../client/admin/admin.ts";
+import type { ConnectionConfig } from "../../../client/options/connection-options.ts";
 import { ProducerClient } from "../../../client/producer/producer.ts";
 import { findTopic, type MetadataImage } from "../../../cluster/metadata/image.ts";
 import type { SimNode } from "../sim-node.ts";
@@ -10,7 +12,6 @@ import { BucketCheck, pointerOf } from "../tiered/bucket-check.ts";
 import { deleteDelayMs, remoteUrl } from "../tiered/plan.ts";
 import { RemoteStore } from "../tiered/remote-store.ts";
 import { readTopics } from "./applications.ts";
-import type { Site } from "./site.ts";
 import type { Stage } from "./stage.ts";
 
 export const tieredBrokerSettings = { "ottla.remote.url": remoteUrl, "ottla.remote.upload.interval.ms": 500 };
@@ -27,14 +28,23 @@ const scrapTopic = "scrap";
 
 const lastBuckets = new WeakMap<Stage, VirtualBucket>();
 
+interface TieredSite {
+  readonly name: string;
+  readonly nodes: readonly SimNode[];
+  readonly image: MetadataImage;
+  as(user: string): ConnectionConfig;
+  admin<T>(use: (admin: AdminClient) => Promise<T>): Promise<T>;
+  inSync(): Promise<void>;
+}
+
 export class SiteTiers {
   readonly store: RemoteStore;
   readonly #stage: Stage;
-  readonly #site: Site;
+  readonly #site: TieredSite;
   readonly #check: BucketCheck;
   #image: MetadataImage | null = null;
 
-  constructor(stage: Stage, site: Site) {
+  constructor(stage: Stage, site: TieredSite) {
     const { world, checks, random } = stage;
     this.#stage = stage;
     this.#site = site;

@@ -4,7 +4,8 @@ import { ProducerClient } from "../../../client/producer/producer.ts";
 import { findTopic } from "../../../cluster/metadata/image.ts";
 import { type Invariant, Violation } from "../invariants.ts";
 import { safeTopic } from "../workload.ts";
-import type { TieredDeps, TieredLoad } from "./load.ts";
+import type { TieredDeps } from "./deps.ts";
+import type { TieredLoad } from "./load.ts";
 
 /** Enough for a lost request to time out twice. */
 const caughtUpWithinMs = 60_000;

@@ -1,6 +1,5 @@
 // test: what a `tiered-` seed adds to a run. It tiers the topics of all other loads, and goes back in their
 // history while the bucket fails. An admin switches tiering off and on, and retires topics.
-import type { ClientEnv } from "../../../base/ports/env.ts";
 import { StoreError } from "../../../base/store-error.ts";
 import { uuidFromBytes } from "../../../base/uuid.ts";
 import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
@@ -8,31 +7,16 @@ import { sleep } from "../../../base/with-timeout.ts";
 import { AdminClient } from "../../../client/admin/admin.ts";
 import { ProducerClient } from "../../../client/producer/producer.ts";
 import { findTopic, type TopicImage } from "../../../cluster/metadata/image.ts";
-import type { ClusterView } from "../checks/cluster-view.ts";
-import type { Faults } from "../faults.ts";
-import type { Ledger } from "../ledger.ts";
 import { retentionTopic } from "../retention-load.ts";
 import { isCausedByFaults, looseTopic, safeTopic } from "../workload.ts";
 import { pointerOf } from "./bucket-check.ts";
 import { BucketFaults } from "./bucket-faults.ts";
-import { riskyTopic, type TieredPlan } from "./plan.ts";
+import type { TieredDeps } from "./deps.ts";
+import { riskyTopic } from "./plan.ts";
 import { Replays } from "./replays.ts";
-import type { TierCheck } from "./tier-check.ts";
 import { UncleanElections } from "./unclean-elections.ts";
 
 const timeouts = { requestTimeoutMs: 2_000, apiTimeoutMs: 5_000 };
-
-export interface TieredDeps {
-  readonly plan: TieredPlan;
-  readonly env: ClientEnv;
-  readonly bootstrap: string;
-  readonly view: ClusterView;
-  readonly tiers: TierCheck;
-  readonly faults: Faults;
-  readonly ledger: Ledger;
-  onUnexpectedError(what: string, error: unknown): void;
-  onViolation(violation: unknown): void;
-}
 
 export class TieredLoad {
   readonly deps: TieredDeps;

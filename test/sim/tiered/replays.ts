@@ -1,5 +1,5 @@
-// test: clients that go back in the history of tiered topics. They read from random offsets and look up random
-// times, and must get exactly what the committed batches give.
+// test: clients that go back in the history of tiered topics. They read from random offsets and look up
+// random times, and must get exactly what the committed batches give.
 import type { ClientEnv } from "../../../base/ports/env.ts";
 import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import { sleep } from "../../../base/with-timeout.ts";

@@ -117,7 +117,7 @@ export class TierCheck {
       "tiered: records within the limits of total retention stay",
       limit === "retention.bytes" ? bytesLeft >= value : newestMs < wallMs - value,
       () =>
-        `${name} with ${limit}=${value} moved from ${startBefore} to ${start}: ${bytesLeft} bytes are left, ` +
+        `${name} with ${limit}=${value} moved from ${startBefore} to ${start}: ${bytesLeft} bytes stay, ` +
         `and the newest deleted record was ${wallMs - newestMs} ms old`,
     );
   }

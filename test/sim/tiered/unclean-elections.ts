@@ -7,8 +7,8 @@ import { ProducerClient } from "../../../client/producer/producer.ts";
 import { findTopic, type PartitionImage } from "../../../cluster/metadata/image.ts";
 import type { ReadRecord } from "../ledger.ts";
 import { pointerOf } from "./bucket-check.ts";
+import type { TieredDeps } from "./deps.ts";
 import { recordsFrom } from "./history.ts";
-import type { TieredDeps } from "./load.ts";
 import { riskyTopic } from "./plan.ts";
 
 export class UncleanElections {
