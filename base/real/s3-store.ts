@@ -2,6 +2,7 @@
 // SDK's default chain. It does not retry; base/retrying-store.ts does.
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
+import { finished } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { S3Client } from "@aws-sdk/client-s3";
 import { messageOf } from "../message-of.ts";
@@ -102,9 +103,8 @@ class S3Store implements ObjectStore {
     return this.#call(`read ${this.url}${key}`, rights, signal, async (client, options) => {
       try {
         const command = new this.#sdk.GetObjectCommand({ ...this.#objectOf(key), ...rangeHeader(range) });
-        const { Body, ContentRange } = await client.send(command, options);
-        // Node fails the stream with ECONNRESET if the body ends early.
-        const bytes = Buffer.concat(await (Body as Readable).toArray());
+        const { Body, ContentRange, ContentLength } = await client.send(command, options);
+        const bytes = await readBody(Body as Readable, ContentLength);
         // HTTP allows a server to ignore the range.
         if (range === null || ContentRange !== undefined) return bytes;
         if ("last" in range) return bytes.subarray(-range.last);
@@ -207,6 +207,20 @@ class S3Store implements ObjectStore {
     // With 200, the body could not be parsed.
     return name === "AbortError" || statusOf(error) === 200 || $metadata?.clockSkewCorrected === true;
   }
+}
+
+/** Node fails the stream with ECONNRESET if the body ends early. */
+async function readBody(body: Readable, length: number | undefined): Promise<Uint8Array> {
+  if (length === undefined) return Buffer.concat(await body.toArray());
+  // Copying each piece as it arrives lets it die young, which costs the garbage collector far less.
+  const bytes = Buffer.allocUnsafeSlow(length);
+  let filled = 0;
+  body.on("data", (piece: Buffer) => {
+    filled += piece.copy(bytes, filled);
+  });
+  await finished(body);
+  if (filled < length) throw failure("IncompleteBody", `the response has ${filled} of ${length} bytes`);
+  return bytes;
 }
 
 function rangeHeader(range: ByteRange | null): { Range?: string } {

@@ -105,8 +105,7 @@ export class Bucket {
     for (const chunk of chunks) {
       const bytes = read.subarray(chunk.position - position, chunk.position - position + chunk.bytes);
       if (bytes.length < chunk.bytes || this.deps.codecs.crc32c(bytes) !== chunk.crc) break;
-      // A view would keep the other chunks in memory.
-      intact.push(chunks.length === 1 ? bytes : Buffer.from(bytes));
+      intact.push(bytes);
     }
     if (intact.length === 0) throw await this.#lost(key, `is damaged after byte ${position}`, end);
     return intact;

@@ -16,8 +16,8 @@ import { firstObject, LostObjectError, rootOf, type Search, spansFrom } from "./
 import { chunksOf, type PlacedChunk, type Span, type Trailer } from "./objects.ts";
 
 const retryMs = 500;
-const chunksPerRequestMax = 4;
-const chunksAheadMax = 16;
+const chunksPerRequestMax = 8;
+const chunksAheadMax = 32;
 /** A reader that takes longer for a chunk gains little from reading ahead, and would hold its memory. */
 const fastReaderMs = 1_000;
 /** Lookups by time that are in progress, or whose results wait for their requests. */
@@ -148,7 +148,8 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
       ahead += "batches" in next ? 1 : next.chunkCount;
       offset = next.end;
     }
-    const count = Math.min(wanted, chunksPerRequestMax);
+    // The chunks of one request share a buffer, which is freed only with the last of them.
+    const count = Math.min(wanted, chunksPerRequestMax, Math.ceil(memory.bytesMax / chunkBytes / 8));
     if (count === 0 || ahead + count > wanted) return;
     if (offset >= Math.min(this.#partition.localStart, this.#partition.pointer.end)) return;
     // Under a rate limit, readers that have nothing come first.
