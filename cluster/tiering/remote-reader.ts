@@ -1,7 +1,6 @@
 // shell: a leader's reads of one partition from the store. A read answers from memory, or starts a download
 // and throws NotLoadedError. Downloads outlive the requests that started them, so a retry gets
 // further. A reader that is sequential and fast has its next chunks downloaded ahead of it.
-import { messageOf } from "../../base/message-of.ts";
 import { StoreError } from "../../base/store-error.ts";
 import { sleep } from "../../base/with-timeout.ts";
 import { batch } from "../../proto/batch/header.ts";
@@ -16,6 +15,8 @@ import { firstObject, LostObjectError, rootOf, type Search, spansFrom } from "./
 import { chunksOf, type PlacedChunk, type Span, type Trailer } from "./objects.ts";
 
 const retryMs = 500;
+/** For clients, who must not learn where the store is. */
+const failureText = "tiered storage cannot serve these records now; `ottla cluster status` says why";
 const chunksPerRequestMax = 8;
 const chunksAheadMax = 32;
 /** A reader that takes longer for a chunk gains little from reading ahead, and would hold its memory. */
@@ -360,7 +361,7 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
       const isExpected = [StoreError, LostObjectError, BrokerError, ProtocolError];
       if (!isExpected.some((kind) => error instanceof kind)) throw error;
       if (error instanceof LostObjectError) this.#partition.objectLost(error);
-      last = new NotLoadedError(messageOf(error));
+      last = new NotLoadedError(failureText);
       update(last);
       pending.end();
       await sleep(this.#bucket.deps.clock, retryMs);

@@ -170,7 +170,7 @@ const topicSettingList = [
     "file.delete.delay.ms",
     long(0),
     null,
-    "How long the file of a removed segment is kept, in ms. In a tiered topic, it applies to objects instead.",
+    "How long the file of a removed segment is kept, in ms. Tiered topics apply it to objects instead.",
   ),
   withoutEffect("flush.messages", long(1), null, flush),
   withoutEffect("flush.ms", long(0), "9223372036854775807", flush),

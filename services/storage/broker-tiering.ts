@@ -95,7 +95,7 @@ export function* tieringProblems(tiering: Tiering, image: MetadataImage): Genera
     yield {
       kind: "remote-store-differs",
       text,
-      detail: `${markerUrl} is missing. If the other objects are there, it was deleted: put any file in its place`,
+      detail: `${markerUrl} is missing. If the other objects are there, put any file in its place`,
     };
   }
   const losses = tiering.led().flatMap(({ loss, partition: { id } }) => {

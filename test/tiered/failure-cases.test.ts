@@ -113,7 +113,7 @@ async function withTransactions(): Promise<{ t: TieredFixture; committed: string
   return { t, committed };
 }
 
-it("aborted records stay hidden at every border between objects and tiers, also on a new replica", async () => {
+it("aborted records stay hidden at all borders of objects and tiers, also on a new replica", async () => {
   const { t, committed } = await withTransactions();
   await t.moveTo([4]);
   const { env, bootstrap } = t.cluster;

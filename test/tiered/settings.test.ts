@@ -33,7 +33,7 @@ it("refuses to tier a compacted topic, and to compact a tiered one", async () =>
   await expect(t.configure({ ...configs, "remote.storage.enable": "false" })).rejects.toThrow(refusal);
 });
 
-it("keeps every record when it is switched off, and lets go of the store once they have expired", async () => {
+it("keeps every record when it is switched off, and gives up the store once they are gone", async () => {
   const t = await TieredFixture.start();
   await t.writeObjects(2);
   await t.configure({ "remote.storage.enable": "false" });

@@ -16,6 +16,7 @@ export const bareRegistration: RegisterBrokerRequest = {
   salvagedLogs: [],
   directoryUses: [],
   parentId: null,
+  hasRemoteStore: false,
   versionMin: 1,
   versionMax: 2,
 };
