@@ -283,9 +283,10 @@ class ProducerCheck {
   }
 
   /** The batches of both tiers. */
-  *#batchesOf({ id: { topicId, partition } }: Partition, log: DiskLog): Iterable<WrittenBatch> {
+  *#batchesOf({ id: { topicId, partition }, isLeader }: Partition, log: DiskLog): Iterable<WrittenBatch> {
     const start = pointerOf(this.#view.latest, topicId, partition)?.start ?? log.start;
-    if (start < log.start)
+    // A follower that has restarted empty gets the producer state just before its first batch.
+    if (start < log.start && (isLeader || log.end > log.start))
       for (const { base, end, bytes } of this.#view.committedOf(topicId, partition).batches)
         if (base >= start && end <= log.start) yield { end, bytes: bytes! };
     for (const one of log.batches()) yield { end: one.end, bytes: log.bytesOf(one) };
