@@ -72,7 +72,7 @@ class Trial {
         const log = readFileSync(this.#running.cluster.folder.logPath(id), "utf8");
         console.log(
           `broker ${id}:\n${log
-            .match(/^.*"(?:warn|error)".*$/gm)
+            .match(/^(?!.*(?:no-cpu|disk is slow)).*"(?:warn|error)".*$/gm)
             ?.slice(-15)
             .join("\n")}`,
         );
@@ -106,7 +106,7 @@ class Trial {
       await written((size.bytes * (at + 1)) / (faults.length + 1));
       this.#report(`${megabytes(writers.bytes)} written; ${name}`);
       await fault();
-      await allInSync(this.#running.admin);
+      await this.#inSync();
       await writesContinue();
     }
     await written(size.bytes);
@@ -153,10 +153,25 @@ class Trial {
     await cluster.ready({ timeoutMs: 60_000, only: id });
   }
 
-  async #replaceDisk(id: number): Promise<void> {
-    const { cluster, admin } = this.#running;
-    await this.#whileDown(id, async () => this.#disks.mountNew(cluster.folder.dataPath(id)));
+  /** After an outage of the store, a replica may have to copy most of a disk, beside the producers. */
+  async #inSync(): Promise<void> {
+    const { admin } = this.#running;
+    let isrs: (readonly number[])[] = [];
+    const isInSync = async (): Promise<boolean> => {
+      isrs = (await admin.describeTopics([topic]))[0]!.partitions.map(({ isr }) => isr);
+      return isrs.every(({ length }) => length === ids.length);
+    };
+    using _ = setInterval(() => this.#report(`the ISRs are ${isrs.join(" ")}`), 30_000);
+    await until(`${topic} is in sync`, isInSync, { ...patiently, retriesErrors: true });
     await allInSync(admin);
+  }
+
+  async #replaceDisk(id: number): Promise<void> {
+    const { cluster } = this.#running;
+    await this.#whileDown(id, async () => this.#disks.mountNew(cluster.folder.dataPath(id)));
+    const startMs = performance.now();
+    await this.#inSync();
+    this.#report(`its replicas are in sync after ${Math.round((performance.now() - startMs) / 1_000)} s`);
     // The broker votes again only after the commands that the status prints.
     const remedy = await until("the status has a remedy", async () => {
       const { err } = await ottla(["cluster", "status", "--bootstrap", cluster.bootstrap]);
