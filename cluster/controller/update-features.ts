@@ -79,12 +79,12 @@ function* conversions(
   level: number,
   topics?: Pick<TopicSettings, "effective">,
 ): Generator<NewRecord> {
-  if (level < requiredVersion.tiering && image.storeMarker.name !== "")
-    yield { type: "StoreMarker", name: "" };
   if (level < requiredVersion.mirrors) {
     for (const topicId of image.mirrors.keys()) yield { type: "TopicMirror", topicId };
     for (const key of image.mirrorNotes.keys()) yield { type: "MirrorNote", key, value: null };
   }
+  if (level < requiredVersion.tiering && image.storeMarker.name !== "")
+    yield { type: "StoreMarker", name: "" };
   if (level < requiredVersion.compression || metadataVersionOf(image) >= requiredVersion.compression) return;
   const mark = {
     type: "Config",
