@@ -200,7 +200,7 @@ const errorHelp: Readonly<Record<ErrorName, string>> = {
     "This broker is not the partition's leader or follower; refresh metadata and ask the leader.",
   REQUEST_TIMED_OUT: "The request timed out on the broker; it may still take effect.",
   BROKER_NOT_AVAILABLE: "The broker is not available.",
-  REPLICA_NOT_AVAILABLE: "This broker does not have the replica; refresh metadata and try again.",
+  REPLICA_NOT_AVAILABLE: "This broker lacks the replica, or its tiered storage is unavailable; try again.",
   MESSAGE_TOO_LARGE:
     "The batch is larger than max.message.bytes allows; send smaller batches or raise the limit.",
   STALE_CONTROLLER_EPOCH: "The request came from a controller that has been replaced.",

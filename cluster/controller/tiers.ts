@@ -54,7 +54,7 @@ export function tierRecordsFor(
   return tier === undefined ? [{ type: "TopicTier", topicId, tierId: image.end }] : [];
 }
 
-function canTier(image: MetadataImage): boolean {
+export function canTier(image: MetadataImage): boolean {
   return hasRemoteStore(image) && metadataVersionOf(image) >= requiredVersion.tiering;
 }
 

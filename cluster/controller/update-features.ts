@@ -189,7 +189,11 @@ function raiseProblem(
 function lowerProblem(image: MetadataImage, level: number): ApiError | null {
   const fail = (text: string): ApiError => ({ error: "FEATURE_UPDATE_FAILED", text });
   if (level < requiredVersion.tiering && image.tiers.size + image.retiredTiers.size > 0) {
-    const remedy = "switch it off for all topics, and wait until their remote records are deleted";
+    const [name] = image.tiers.keys().map((topicId) => image.topics.get(topicId)!.name);
+    const remedy =
+      name === undefined
+        ? "wait until the last remote records are deleted, which begins after a minute"
+        : `switch it off for all topics, such as ${name}, and wait until their remote records are deleted`;
     return fail(`${metadataVersionFeature} ${level} has no tiered storage: ${remedy}`);
   }
   const settings = level < requiredVersion.shareGroups ? shareSettingsIn(image) : [];

@@ -78,6 +78,9 @@ export class PartitionTier implements RemoteLog {
     this.prefix = `${bucket.deps.clusterId}/${tierFolder(topicId, tierId)}/${index}/`;
     this.#reader = new RemoteReader(bucket, this);
     this.#backlog = new UploadBacklog(this.role.log);
+    // When tiering is switched on, older records have not been waiting.
+    if (this.#committed !== null)
+      this.#backlog.inherit(this.#committed.end, { nowMs: this.#nowMs, wallMs: bucket.deps.clock.wallMs() });
   }
 
   // ---- State ----

@@ -4,6 +4,7 @@ import { messageOf } from "../../base/message-of.ts";
 import type { Env } from "../../base/ports/env.ts";
 import type { ObjectStore } from "../../base/ports/object-store.ts";
 import { waitForChange } from "../../base/with-timeout.ts";
+import { canTier } from "../../cluster/controller/tiers.ts";
 import type { MetadataImage } from "../../cluster/metadata/image.ts";
 import {
   asksForTier,
@@ -98,14 +99,18 @@ export function* tieringProblems(tiering: Tiering, image: MetadataImage): Genera
       detail: `${markerUrl} is missing. If the other objects are there, put any file in its place`,
     };
   }
-  const losses = tiering.led().flatMap(({ loss, partition: { id } }) => {
-    const command = `ottla topic delete-records ${id.topicName} --partition ${id.partition}`;
-    return loss === null ? [] : [`${loss.reason} (${command} --before ${loss.end})`];
-  });
+  const losses = tiering
+    .led()
+    .flatMap(({ loss, partition: { id } }) =>
+      loss === null
+        ? []
+        : [`${id.topicName}-${id.partition} continues at offset ${loss.end}: ${loss.reason}`],
+    );
   if (losses.length > 0) {
     const text =
       "tiered records are missing or damaged, and their readers wait. Put the objects back, or move those " +
-      "readers past them. `ottla topic delete-records` ends the wait too, but also deletes all older records";
+      "groups to the offset where the partition continues, with `ottla group reset --to-offset`. " +
+      "To give up all older records too, intact or not, use `ottla topic delete-records`";
     yield { kind: "remote-records-lost", text, detail: firstOf(losses, "; ") };
   }
   yield* tieringNotes(image);
@@ -124,10 +129,10 @@ function* tieringNotes(image: MetadataImage): Generator<NodeProblem> {
     .map(([key]) => key.slice("topic:".length))
     .filter((name) => !isTiered(image, name));
   if (dormant.length > 0) {
-    const text =
-      `some topics are not tiered, because their ${enable} was set while there was no store. Once the ` +
-      "cluster is upgraded and has ottla.remote.url, set it again with `ottla config set`; otherwise " +
-      "delete that setting";
+    const remedy = canTier(image)
+      ? "To tier them, set it again with `ottla config set`; otherwise delete that setting"
+      : "It needs ottla.remote.url and `ottla cluster upgrade`, and must then be set again";
+    const text = `some topics are not tiered: their ${enable} was set when it had no effect. ${remedy}`;
     yield { kind: "tiering-dormant", text, detail: firstOf(dormant, ", "), isNote: true };
   }
 }

@@ -64,6 +64,11 @@ describe("the commands", { timeout: 180_000 }, () => {
     expect(await keysIn(cluster, "t")).toEqual(kept);
 
     const said = async (command: string) => (await run(cluster, `config ${command} --topic t`)).err;
+    expect(await said("set local.retention.ms=999999999999")).toContain(
+      "deletes records from both tiers first",
+    );
+    const untiered = await run(cluster, "topic create u --config local.retention.ms=1000");
+    expect(untiered.err).toContain("local.retention.ms has no effect without remote.storage.enable=true");
     expect(await said("set remote.log.copy.disable=true")).toContain("stay readable");
     expect(await said("delete remote.log.copy.disable")).toBe("");
     expect(await said("delete remote.storage.enable")).toContain("stay readable");
@@ -109,7 +114,10 @@ describe("the commands", { timeout: 180_000 }, () => {
     const created = await run(cluster, `topic create t --config remote.storage.enable=true ${login}`);
     expect(created).toMatchObject({ code: 0, err: expect.stringMatching(/^note: .*could not check/) });
     const described = await run(cluster, `topic describe t ${login}`);
-    expect(described).toMatchObject({ code: 0, err: "", out: expect.not.stringContaining("tiered") });
+    expect(described).toMatchObject({
+      code: 0,
+      err: expect.stringContaining("need DESCRIBE on the cluster"),
+    });
     expect(cluster.log.filter(({ message }) => /denied/.test(message))).toEqual([]);
   });
 });

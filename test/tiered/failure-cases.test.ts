@@ -172,6 +172,18 @@ it("the last records of a quiet partition are uploaded after the interval", asyn
   expect(await t.offsetAt(-5)).toBe(0);
 });
 
+it("a new leader does not begin that interval again", async () => {
+  const t = await TieredFixture.start({ broker: { "ottla.remote.upload.interval.ms": 60_000 } });
+  await t.write(1);
+  await t.cluster.world.runFor(62_000);
+  await t.write(1);
+  await t.cluster.world.runFor(40_000);
+  await t.changeLeader();
+  expect(await t.offsetAt(-5)).toBe(0);
+  await t.cluster.world.runFor(20_000);
+  expect(await t.offsetAt(-5)).toBe(1);
+});
+
 it("a timestamp in the future does not keep segments on the disk", async () => {
   const t = await TieredFixture.start({
     topic: { "local.retention.bytes": "-2", "local.retention.ms": "20000" },

@@ -91,7 +91,7 @@ describe.each([
     expect(await t.readAll(end)).toEqual(range(end, 40));
     const [problem] = t.cluster.node(t.partition().leader).running!.problems.list();
     expect(problem!.detail).toContain(key);
-    expect(problem!.detail).toContain(`ottla topic delete-records t --partition 0 --before ${end}`);
+    expect(problem!.detail).toContain(`t-0 continues at offset ${end}`);
     t.bucket.objects.set(key, original);
     await t.cluster.world.runFor(1_000);
     expect([await t.readAll(), t.problems()]).toEqual([range(0, 40), []]);

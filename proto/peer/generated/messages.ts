@@ -1146,7 +1146,7 @@ export interface PullPart {
   round: number;
   /** The offset from which the records were read: the requested one, then the end of the part before. */
   readOffset: number;
-  /** Complete record batches in Kafka's format (magic 2). A view that is valid as long as the message. */
+  /** Complete record batches in Kafka's format (magic 2). A view that is valid as long as the message. With OFFSET_MOVED_TO_TIERED_STORAGE, it is a snapshot of the producer state, and the round continues. */
   records: Uint8Array;
   /** Tombstones and transaction markers below this offset may be missing from the leader's log; 0 if the follower is past it. With OFFSET_OUT_OF_RANGE it is the reason: the follower must copy the log again. */
   purgedEnd: number;

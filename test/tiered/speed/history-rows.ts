@@ -238,6 +238,8 @@ export class HistoryRows {
     };
     progress("a live consumer");
     await java.call("live", this.#brokers, "live", 4 * livePerSecond, liveSeconds);
+    await beside();
+    rates.replayed.length = rates.downloaded.length = 0;
     const [usual, loaded] = await inPairs(pairs, () => p99("alone"), beside);
     const ratio = median(loaded.map((ms, pair) => ms / usual[pair]!));
     const limit = replayBytesPerSecond / 1e6;

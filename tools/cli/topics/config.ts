@@ -9,7 +9,7 @@ import { connectionOf } from "../options/connection.ts";
 import { type ConnectionFlags, wholeNumber, withAdmin, withCluster, withReader } from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
-import { switchOffText, warnOfDormantTiering } from "./tiering.ts";
+import { switchOffText, warnOfDormantTiering, warnOfLocalRetention } from "./tiering.ts";
 
 interface SubjectOptions extends ConnectionFlags {
   topic?: string;
@@ -98,7 +98,9 @@ async function set(pairs: string[], options: ChangeOptions): Promise<void> {
   );
   await alter({ subject, set: values }, `set ${Object.keys(values).join(", ")}`, options);
   if (subject.type !== "group") await warnOfIgnored(subject.type === "topic" ? "topic" : "broker", values);
-  if (subject.type === "topic") await warnOfDormantTiering(subject.name, values, options);
+  if (subject.type !== "topic") return;
+  await warnOfDormantTiering(subject.name, values, options);
+  await warnOfLocalRetention(subject.name, values, options);
 }
 
 async function remove(names: string[], options: ChangeOptions): Promise<void> {

@@ -86,6 +86,51 @@ export function tiersText({ partitions }: TopicDescription, tiers: Map<number, P
   ].join("\n");
 }
 
+/** Null for another product's cluster, or if this login may not read them. */
+function effectiveSettings(topic: string, flags: ConnectionFlags) {
+  return asking(flags, async (calls) => {
+    const { tieringSupport } = await import("../../operations/status/tiers.ts");
+    const { mayUseTopic } = await import("../../operations/access/visibility.ts");
+    const { readSettings } = await import("../../operations/mirror/topic-settings.ts");
+    const support = await tieringSupport(calls);
+    if (support === "foreign" || !(await mayUseTopic(calls, topic, "DESCRIBE_CONFIGS"))) return null;
+    const settings = (await readSettings(calls, [topic])).get(topic)!;
+    return settings instanceof Error ? null : { support, values: settings.values };
+  });
+}
+
+/** For a topic whose tiers no broker has reported. */
+export async function noteHiddenTiers(topic: string, flags: ConnectionFlags): Promise<void> {
+  const settings = await effectiveSettings(topic, flags);
+  if (settings === null || !isTrue(settings.values.get(enable))) return;
+  const reason =
+    settings.support === "unknown"
+      ? "Its sizes and upload lag need DESCRIBE on the cluster"
+      : "No leader reports a remote tier; `ottla cluster status` says why";
+  progress(`note: ${topic} has ${enable}=true. ${reason}`);
+}
+
+/** Warns of local retention in `values` that the topic's other settings make pointless. */
+export async function warnOfLocalRetention(
+  topic: string,
+  values: Readonly<Record<string, string>>,
+  flags: ConnectionFlags,
+): Promise<void> {
+  const units = ["ms", "bytes"].filter((unit) => Number(values[`local.retention.${unit}`]) >= 0);
+  const settings = units.length === 0 ? null : await effectiveSettings(topic, flags);
+  if (settings === null) return;
+  // The broker that answers may not have the change yet.
+  const read = (name: string): string | undefined => values[name] ?? settings.values.get(name);
+  for (const total of units.map((unit) => `retention.${unit}`)) {
+    const limit = Number(read(total));
+    if (!isTrue(read(enable))) progress(`warning: local.${total} has no effect without ${enable}=true`);
+    else if (limit >= 0 && Number(read(`local.${total}`)) > limit)
+      progress(
+        `warning: local.${total} has no effect: ${total}=${limit} deletes records from both tiers first`,
+      );
+  }
+}
+
 /** Warns if `values` ask for tiering, and the cluster only stores the setting. */
 export async function warnOfDormantTiering(
   topic: string,

@@ -18,7 +18,17 @@ import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { warnOfIgnored } from "./config.ts";
 import { setReplication } from "./replication.ts";
-import { describeTiers, tiersText, warnOfDormantTiering, withTiers } from "./tiering.ts";
+import {
+  describeTiers,
+  noteHiddenTiers,
+  tiersText,
+  warnOfDormantTiering,
+  warnOfLocalRetention,
+  withTiers,
+} from "./tiering.ts";
+
+/** Each note takes a few requests. */
+const notedTopicsMax = 3;
 
 interface CreateOptions extends ConnectionFlags {
   partitions?: number;
@@ -77,6 +87,7 @@ async function create(admin: Admin, name: string, options: CreateOptions): Promi
   if (options.config !== undefined) {
     await warnOfIgnored("topic", options.config);
     await warnOfDormantTiering(name, options.config, options);
+    await warnOfLocalRetention(name, options.config, options);
   }
   if (options.json) printJson(made);
   else {
@@ -113,6 +124,7 @@ async function describe(names: string[], options: ConnectionFlags): Promise<void
       ]);
       print(table(["partition", "leader", "epoch", "replicas", "in sync", ""], rows));
       if (tiers.has(topic.name)) print(tiersText(topic, tiers.get(topic.name)!));
+      else if (topics.length <= notedTopicsMax) await noteHiddenTiers(topic.name, options);
     }
   });
 }

@@ -70,8 +70,16 @@ export async function rightToListGroups(
   return null;
 }
 
+export function mayWrite(calls: AdminCalls, name: string): Promise<boolean> {
+  return mayUseTopic(calls, name, "WRITE");
+}
+
 /** True also if the broker does not say. The topic must exist. */
-export async function mayWrite(calls: AdminCalls, name: string): Promise<boolean> {
+export async function mayUseTopic(
+  calls: AdminCalls,
+  name: string,
+  operation: AclOperation,
+): Promise<boolean> {
   const body = (version: number) => ({
     topics: [{ name }],
     allowAutoTopicCreation: false,
@@ -81,7 +89,7 @@ export async function mayWrite(calls: AdminCalls, name: string): Promise<boolean
     calls.cluster.toAny(apis.Metadata, body),
   );
   const bits = topics[0]?.topicAuthorizedOperations ?? -1;
-  return bits < 0 || includes(bits, "WRITE");
+  return bits < 0 || includes(bits, operation);
 }
 
 /** An ACL can hide its ids while all others are visible: a DENY, or any ACL if the rest are open. */
