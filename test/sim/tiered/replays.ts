@@ -5,7 +5,7 @@ import type { SeededRandom } from "../../../base/virtual/seeded-random.ts";
 import { sleep } from "../../../base/with-timeout.ts";
 import { AdminClient } from "../../../client/admin/admin.ts";
 import { ConsumerClient } from "../../../client/consumer/consumer.ts";
-import { OffsetOutOfRangeError } from "../../../client/errors.ts";
+import { hasClientCode, OffsetOutOfRangeError } from "../../../client/errors.ts";
 import { BrokerError } from "../../../proto/errors.ts";
 import type { ClusterView } from "../checks/cluster-view.ts";
 import { Violation } from "../invariants.ts";
@@ -138,6 +138,8 @@ export class Replays {
         if (--left === 0 || nextVisible(batches, next, isolation) === null) break;
       }
     } catch (error) {
+      // The broker that was asked may not know yet of a partition that was just added.
+      if (hasClientCode(error, "INVALID_OPTION") && String(error).includes("has the partitions")) return;
       if (!(error instanceof OffsetOutOfRangeError)) throw error;
       const isDeleted = error.offset < target.start();
       view.checks.hold("tiered: a retained offset is never out of range", isDeleted, () => error.message);
