@@ -44,7 +44,10 @@ export function tierRecordsFor(
   if (tier !== undefined && !isWanted && (mayDelete || !hasObjects(tier)))
     return [{ type: "TopicTier", topicId, tierId: -1 }];
   const after = { ...image, configs: new Map(image.configs).set(`topic:${name}`, configs) };
-  if (splitList(settings.effective(after, name, "cleanup.policy").text).includes("compact")) {
+  const isCompacted = (state: MetadataImage): boolean =>
+    splitList(settings.effective(state, name, "cleanup.policy").text).includes("compact");
+  // The brokers' default may have become "compact" since the topic was tiered.
+  if (isCompacted(after) && (tier === undefined || !isCompacted(image))) {
     const remedy =
       tier === undefined
         ? `Set cleanup.policy=delete, or leave out ${tieringConfigs.enable}`

@@ -29,11 +29,15 @@ it("gives a waiting reader the room of a chunk that was read, or else of one tha
 
 it("reads ahead only while a quarter stays free", () => {
   const { memory, dropped } = withChunks(2);
-  expect([memory.tryReserve(2), memory.tryReserve(2), dropped]).toEqual([true, false, []]);
+  expect([memory.tryReserve(2, 0), memory.tryReserve(2, 0), dropped]).toEqual([true, false, []]);
+  expect([memory.tryReserve(2, 30_000), dropped]).toEqual([true, [0]]);
 });
 
 it("returns all memory once nobody reads", () => {
-  const { share, memory } = withChunks(3);
+  const { share, memory, chunks, dropped } = withChunks(3);
+  chunks[1]!.isRead = true;
   memory.dropIdle(30_000);
+  expect(dropped).toEqual([1]);
+  memory.dropIdle(900_000);
   expect(share.used).toBe(0);
 });

@@ -6,7 +6,9 @@
 import type { MemoryShare } from "../../base/memory-budget.ts";
 
 const protectedMs = 3_000;
-const idleMsMax = 30_000;
+const idleMs = 30_000;
+/** A slow reader of many partitions comes back to each chunk only after minutes. */
+const unreadLifeMs = 900_000;
 
 export interface HeldChunk {
   readonly bytes: number;
@@ -36,9 +38,9 @@ export class DownloadMemory {
   }
 
   /** For reading ahead. A quarter stays free for readers that have nothing yet. */
-  tryReserve(bytes: number): boolean {
-    const isFree =
-      this.#waiting.length === 0 && this.#free(bytes + this.bytesMax / 4, ({ isRead }) => isRead);
+  tryReserve(bytes: number, nowMs: number): boolean {
+    const mayDrop = ({ isRead, usedMs }: HeldChunk): boolean => isRead || nowMs - usedMs >= idleMs;
+    const isFree = this.#waiting.length === 0 && this.#free(bytes + this.bytesMax / 4, mayDrop);
     if (isFree) this.#add(bytes);
     return isFree;
   }
@@ -74,7 +76,8 @@ export class DownloadMemory {
   }
 
   dropIdle(nowMs: number): void {
-    for (const chunk of this.#chunks) if (nowMs - chunk.usedMs >= idleMsMax) this.drop(chunk);
+    for (const chunk of this.#chunks)
+      if (nowMs - chunk.usedMs >= (chunk.isRead ? idleMs : unreadLifeMs)) this.drop(chunk);
   }
 
   /** Drops chunks, the oldest first, until `bytes` are free. Returns whether they are. */

@@ -36,7 +36,13 @@ function* partsOf(span: Span): Search<Span[]> {
     if (!(error instanceof LostObjectError)) throw error;
     const lost = { ...span, base: parseKey(span.key)!.base, level: 0 };
     if (lost.base <= span.base) return [lost];
-    return [...partsIn(yield span.previousKey, span.base, lost.base), lost];
+    try {
+      return [...partsIn(yield span.previousKey, span.base, lost.base), lost];
+    } catch (second) {
+      if (!(second instanceof LostObjectError)) throw second;
+      const effect = "older records may be intact, but are found only through one of these two objects";
+      throw new LostObjectError(`${second.message}, and ${error.message}; ${effect}`, span.end);
+    }
   }
 }
 

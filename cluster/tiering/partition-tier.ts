@@ -153,8 +153,8 @@ export class PartitionTier implements RemoteLog {
     this.#lost = { end, reason, atMs: this.#nowMs };
   }
 
-  chunkLoaded(base: number, end: number): void {
-    if (this.#lost !== null && base < this.#lost.end && this.#lost.end <= end) this.#lost = null;
+  chunkLoaded(base: number, objectEnd: number): void {
+    if (this.#lost !== null && base < this.#lost.end && this.#lost.end <= objectEnd) this.#lost = null;
   }
 
   /** For `retentionUsed`. It assumes that the remote records were written at a steady rate. */
@@ -221,7 +221,10 @@ export class PartitionTier implements RemoteLog {
   #startAfterLocalRetention(): number {
     const { isUploading, local } = this.#settings;
     const { segments = [] } = this.log;
-    if (segments.length < 2 || !isUploading || !this.#isStoreShared) return 0;
+    const { failure, isMarkerMissing } = this.#bucket.link;
+    // A broker that restarts during an outage cannot find the store, and the disks then need the room most.
+    const isOutage = failure !== null && !isMarkerMissing;
+    if (segments.length < 2 || !isUploading || !(this.#isStoreShared || isOutage)) return 0;
     const nowMs = this.#bucket.deps.clock.wallMs();
     // With the last uploaded record, a replica can check its log against the pointer and against a leader.
     const upTo = Math.min(this.pointer.end, this.role.highWatermark) - 1;
@@ -252,7 +255,8 @@ export class PartitionTier implements RemoteLog {
     const facts = this.#factsOf(limits);
     const isEmpty = pointer.key === "";
     // Retention by time stops at the first record that it keeps, which may be a remote one.
-    const retentionMs = isEmpty || isExpired(pointer, facts) ? limits.retentionMs : -1;
+    const isAllLocal = isEmpty || pointer.start >= this.localStart;
+    const retentionMs = isAllLocal || isExpired(pointer, facts) ? limits.retentionMs : -1;
     const isStuck = highWatermark === this.#highWatermarkAtRetention;
     this.#highWatermarkAtRetention = highWatermark;
     const local = log.startAfterRetention({ ...limits, retentionMs }, highWatermark, isStuck);

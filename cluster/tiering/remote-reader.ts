@@ -32,7 +32,7 @@ export interface ReadPartition {
   readonly isActive: boolean;
   readonly signal: AbortSignal;
   objectLost(error: LostObjectError): void;
-  chunkLoaded(base: number, end: number): void;
+  chunkLoaded(base: number, objectEnd: number): void;
 }
 
 interface LoadedChunk extends HeldChunk {
@@ -154,7 +154,7 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
     if (count === 0 || ahead + count > wanted) return;
     if (offset >= Math.min(this.#partition.localStart, this.#partition.pointer.end)) return;
     // Under a rate limit, readers that have nothing come first.
-    if (downloads.isBehind || !memory.tryReserve(count * chunkBytes)) return;
+    if (downloads.isBehind || !memory.tryReserve(count * chunkBytes, this.#nowMs)) return;
     this.#download(offset, count, () => this.#readAhead(read));
   }
 
@@ -200,9 +200,9 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
     return await this.#bucket.chunks(key, chunks);
   }
 
-  #hold({ base, end }: PlacedChunk, batches: Uint8Array, trailer: Trailer): void {
+  #hold({ base, end }: PlacedChunk, batches: Uint8Array, trailer: Trailer, isRead = false): void {
     if (!this.#partition.isActive || holding(this.#chunks, end - 1) !== undefined) return;
-    this.#partition.chunkLoaded(base, end);
+    this.#partition.chunkLoaded(base, trailer.own.end);
     const aborted = trailer.aborted.filter(([, first, marker]) => first < end && marker >= base);
     const times = { loadedMs: this.#nowMs, usedMs: this.#nowMs };
     const drop = (): void => void this.#chunks.delete(chunk);
@@ -213,7 +213,7 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
       aborted,
       bytes: batches.length,
       ...times,
-      isRead: false,
+      isRead,
       streak: 0,
       firstReadMs: null,
       drop,
@@ -269,7 +269,8 @@ export class RemoteReader implements Omit<RemoteLog, "raiseStart"> {
     let batches = holding(this.#chunks, chunk.end - 1)?.batches;
     if (batches === undefined) {
       [batches] = (await this.#loadChunks(trailer, [chunk])) as [Uint8Array];
-      this.#hold(chunk, batches, trailer);
+      // The chunk counts as read, so that it keeps no other lookup waiting for memory.
+      this.#hold(chunk, batches, trailer, true);
     }
     const { codecs } = this.#bucket.deps;
     return (function* (): Generator<TimestampHit, undefined> {

@@ -120,8 +120,9 @@ function* tieringNotes(image: MetadataImage): Generator<NodeProblem> {
   const { enable, mayDelete } = tieringConfigs;
   if (image.configs.get("broker:")?.get(mayDelete) === "false") {
     const text =
-      "nothing is deleted from tiered storage, as after a recovery or a restore. If no other cluster with " +
-      `this id uses the store, run \`ottla config set --all-brokers ${mayDelete}=true\``;
+      "nothing is deleted from tiered storage, as after a recovery or a restore. It may hold the last copy " +
+      "of records that the cluster has lost, and no longer serves. If you need none of them and no other " +
+      `cluster with this id uses the store, run \`ottla config set --all-brokers ${mayDelete}=true\``;
     yield { kind: "remote-deletion-paused", text, isNote: true };
   }
   const dormant = [...image.configs]

@@ -67,3 +67,46 @@ it("an upload leaves the log alone once its topic is deleted", async () => {
   await cluster.world.runFor(3_000);
   expect([cluster.node(1).isUp, t.problems(1)]).toEqual([true, []]);
 });
+
+/** Each partition has five records of one chunk each, and answers take 30 ms. */
+async function wideTopic(partitions: number[]): Promise<TieredFixture> {
+  const topic = { "segment.bytes": "260000", "remote.log.copy.disable": "true" };
+  const t = await TieredFixture.start({ brokers: 1, broker, replicas: partitions.map(() => [1]), topic });
+  const { cluster } = t;
+  const producer = new ProducerClient(cluster.env, { bootstrap: cluster.bootstrap, compression: "none" });
+  const value = new Uint8Array(250_000);
+  for (const _ of range(0, 5))
+    await cluster.run(
+      Promise.all(partitions.map((partition) => producer.send({ topic: "t", partition, value }))),
+    );
+  await cluster.run(producer.close());
+  await t.configure({ "remote.log.copy.disable": "false" });
+  for (const partition of partitions) await t.uploaded(partition);
+  t.bucket.latencyMs = 30;
+  return t;
+}
+
+it("a slow reader of several partitions downloads each chunk once", async () => {
+  const t = await wideTopic(range(0, 12));
+  const offsets = range(0, 12).map(() => 0);
+  while (offsets.some((offset) => offset < 3)) {
+    for (const [partition, read] of (
+      await t.fetch(offsets, { maxWaitMs: 500, maxBytes: 50 << 20 })
+    ).entries())
+      offsets[partition]! += read.offsets.length;
+    await t.cluster.world.runFor(40_000);
+  }
+  expect(t.bucket.readBytes).toBeLessThan(12 * 5 * 251_000);
+});
+
+it("lookups by time in more partitions than fit in memory do not wait for each other", async () => {
+  const t = await wideTopic(range(0, 40));
+  const startMs = t.nowMs;
+  const partitions = range(0, 40).map((partitionIndex) => ({ partitionIndex, timestamp: 5 }));
+  const { topics } = await t.request(1, "ListOffsets", {
+    replicaId: -1,
+    topics: [{ name: "t", partitions }],
+  });
+  expect(topics[0]!.partitions.filter(({ errorCode }) => errorCode !== 0)).toEqual([]);
+  expect(t.nowMs - startMs).toBeLessThan(2_000);
+});
