@@ -93,7 +93,10 @@ async function create(admin: Admin, name: string, options: CreateOptions): Promi
   else {
     const { partitions: count, replicationFactor: factor } = made!;
     const replicas = `${factor} ${factor === 1 ? "replica" : "replicas"}`;
-    print(`created ${name} with ${count} ${count === 1 ? "partition" : "partitions"} and ${replicas}`);
+    // A user who may not describe the topic's settings is not told its size either.
+    const size =
+      count < 0 ? "" : ` with ${count} ${count === 1 ? "partition" : "partitions"} and ${replicas}`;
+    print(`created ${name}${size}`);
   }
 }
 
