@@ -285,10 +285,15 @@ class ProducerCheck {
   /** The batches of both tiers. */
   *#batchesOf({ id: { topicId, partition }, isLeader }: Partition, log: DiskLog): Iterable<WrittenBatch> {
     const start = pointerOf(this.#view.latest, topicId, partition)?.start ?? log.start;
-    // A follower that has restarted empty gets the producer state just before its first batch.
-    if (start < log.start && (isLeader || log.end > log.start))
-      for (const { base, end, bytes } of this.#view.committedOf(topicId, partition).batches)
-        if (base >= start && end <= log.start) yield { end, bytes: bytes! };
+    if (start < log.start && (isLeader || log.end > log.start)) {
+      const { batches } = this.#view.committedOf(topicId, partition);
+      // A follower that has restarted empty gets the producer state just before its first batch. That state
+      // lacks what the leader has forgotten because of later batches, which the follower has yet to copy.
+      const idOf = (bytes: Uint8Array | null): number => (bytes === null ? -1 : batch.producerId(bytes, 0));
+      const goOn = new Set(batches.filter(({ end }) => end > log.end).map(({ bytes }) => idOf(bytes)));
+      for (const { base, end, bytes } of batches)
+        if (base >= start && end <= log.start && !goOn.has(idOf(bytes))) yield { end, bytes: bytes! };
+    }
     for (const one of log.batches()) yield { end: one.end, bytes: log.bytesOf(one) };
   }
 }
