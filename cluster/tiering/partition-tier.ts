@@ -221,9 +221,10 @@ export class PartitionTier implements RemoteLog {
   #startAfterLocalRetention(): number {
     const { isUploading, local } = this.#settings;
     const { segments = [] } = this.log;
-    const { failure, isMarkerMissing } = this.#bucket.link;
-    // A broker that restarts during an outage cannot find the store, and the disks then need the room most.
-    const isOutage = failure !== null && !isMarkerMissing;
+    const { failure, isMarkerMissing, foundOnce } = this.#bucket.link;
+    // A broker that restarts during an outage cannot find the store again, and the disks need the room.
+    const isOutage =
+      failure !== null && !isMarkerMissing && this.role.state.isr.every((id) => foundOnce.has(id));
     if (segments.length < 2 || !isUploading || !(this.#isStoreShared || isOutage)) return 0;
     const nowMs = this.#bucket.deps.clock.wallMs();
     // With the last uploaded record, a replica can check its log against the pointer and against a leader.

@@ -42,6 +42,8 @@ interface Failure {
 export class StoreLink {
   /** The store answers, but lacks the cluster's marker. */
   isMarkerMissing = false;
+  /** The brokers that this one knows to have found the store, even if they have restarted since. */
+  readonly foundOnce = new Set<number>();
   readonly #deps: TieringDeps;
   readonly #store: ObjectStore | null;
   readonly #failures = new Map<Operation, Failure>();
@@ -194,6 +196,9 @@ export class StoreLink {
 
   tick(nowMs: number): void {
     const { image, broker } = this.#deps;
+    const { brokers, storeMarker } = image();
+    for (const { id, epoch } of brokers.values())
+      if (storeMarker.foundBy.includes(epoch)) this.foundOnce.add(id);
     if (this.#store === null || this.#isChecking || metadataVersionOf(image()) < requiredVersion.tiering)
       return;
     const isWell = this.isUsable && image().storeMarker.foundBy.includes(broker.epoch);
