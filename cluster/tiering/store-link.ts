@@ -2,7 +2,7 @@
 //
 // The first broker writes a marker object, and commits its name. The others look for it, so a folder that is
 // not shared, or a wrong bucket, shows at their start. A failure of one call is no reason to stop: callers
-// try again, and `failure` tells the operator.
+// retry, and `failure` reports it to the operator.
 import { messageOf } from "../../base/message-of.ts";
 import type { Counter } from "../../base/ports/metrics.ts";
 import type { ByteRange, ListQuery, ObjectStore } from "../../base/ports/object-store.ts";
