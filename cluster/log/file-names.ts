@@ -6,7 +6,7 @@
 //     BASE.log.START.deleted          segment that was deleted when the log start offset moved to START
 //     BASE.log.cleaned                segment that the cleaner has written and that is not in the log yet
 //     OFFSET.snapshot                 producer state up to this offset
-//     OFFSET.inherited                producer state of a tiered log that began empty at this offset
+//     OFFSET.inherited                producer state of a tiered log whose first segment begins here
 //     OFFSET.resume                   lets recovery begin at this offset, within a segment
 
 /** Marks files and folders that are being deleted. */

@@ -522,6 +522,16 @@ export class LogFolder {
     this.reloadProducers(segments);
   }
 
+  /** Saves the producers of the segments before `first`. A crash can invalidate every later snapshot. */
+  keepProducers(segments: readonly Segment[], first: number): void {
+    if (first <= 0) return;
+    const { baseOffset } = segments[first]!;
+    // The file of the present start stays, because a crash can undo the deletion.
+    this.#snapshots.removeInherited(segments[0]!.baseOffset);
+    const file = this.#snapshots.inherit(baseOffset, this.producersBelow(baseOffset));
+    if (file !== null) this.#unsyncedFiles.push(file);
+  }
+
   /** After a truncation. */
   reloadProducers(segments: readonly Segment[]): void {
     this.producers = runAllSteps(this.#snapshots.load(segments));

@@ -421,6 +421,7 @@ export class PartitionLog implements ReplicaLog {
     this.#unsynced.hasNewStart = true;
     const first = this.#segments.findLastIndex(({ baseOffset }) => baseOffset <= offset);
     const delayMs = this.#config.fileDeleteDelayMs ?? 0;
+    if (this.#config.isTiered) this.#guard(() => this.folder.keepProducers(this.#segments, first));
     const deleted = this.#segments.splice(0, Math.max(0, first));
     this.#guard(() => this.#unsynced.deleteSegments(deleted, offset, delayMs));
     this.#directory.rounds.requestInBackground(this);

@@ -218,7 +218,7 @@ export class ProducerSnapshots {
     return file;
   }
 
-  /** For an empty log. The state is committed, so unlike a snapshot it is valid above the recovery point. */
+  /** The state is committed, so unlike a snapshot it is valid above the recovery point. */
   inherit(offset: number, bytes: Uint8Array): DiskFile | null {
     return writeNewFile(this.#env.disk, this.#inheritedPath(offset), bytes);
   }
@@ -237,9 +237,10 @@ export class ProducerSnapshots {
     for (const file of this.#files()) if (isRemoved(file.offset)) this.#env.disk.remove(this.#pathOf(file));
   }
 
-  removeInherited(): void {
+  removeInherited(keptOffset = -1): void {
     for (const name of this.#env.disk.list(this.#folder))
-      if (name.endsWith(inheritedSuffix)) this.#env.disk.remove(`${this.#folder}/${name}`);
+      if (name.endsWith(inheritedSuffix) && Number(name.slice(0, 20)) !== keptOffset)
+        this.#env.disk.remove(`${this.#folder}/${name}`);
   }
 
   /** The newest intact snapshot up to `endMax`, or else the state of a log that begins at `start`. */

@@ -19,6 +19,8 @@ export interface LogConfig {
   maxMessageBytes: number;
   /** How long the file of a deleted segment stays on the disk, ms. Default: 0. */
   fileDeleteDelayMs?: number;
+  /** Deleted segments may still be in tiered storage, so their producers must outlive a crash. */
+  isTiered?: boolean;
   /** Inactivity after which the state of a producer may be forgotten, ms. */
   producerExpirationMs: number;
   /** The share of the disk's reserve that this log may use as a leader. Default: none. */

@@ -217,6 +217,7 @@ export class TopicConfigs {
         : this.value(topicName, "file.delete.delay.ms"),
       maxMessageBytes: this.#maxMessageBytes(topicName),
       producerExpirationMs: this.#config.producerExpirationMs,
+      isTiered: isTiered(this.#image(), topicName),
       isCreatedLazily: true,
       usesJournal:
         this.#config.values.need("ottla.sync.journal.enable") &&

@@ -1,5 +1,6 @@
 // test: clients get the same answers from both tiers, and a damaged object holds back only its own records.
 import { describe, expect, it } from "vitest";
+import type { PartitionLog } from "../../cluster/log/partition-log.ts";
 import { acknowledgeType } from "../../proto/share.ts";
 import { ShareFixture } from "../broker/share-fixture.ts";
 import { VirtualBrokers } from "../support/virtual-brokers.ts";
@@ -55,6 +56,19 @@ it.each(["running", "restarted"])(
     expect([t.replica().log.startOffset, await t.append("once", batch)]).toEqual([20, 0]);
   },
 );
+
+it("knows producers whose batches are tiered after a crash that loses its snapshots", async () => {
+  const t = await TieredFixture.start({ brokers: 1 });
+  const batch = { producerId: 7, producerEpoch: 0, baseSequence: 0 };
+  await t.append("once", batch);
+  await t.writeObjects(4);
+  const { env, path } = (t.replica().log as PartitionLog).folder;
+  for (const name of env.disk.list(path)) if (name.endsWith(".snapshot")) env.disk.remove(`${path}/${name}`);
+  t.cluster.node(1).crash({ kind: "process" });
+  await t.cluster.restartWith(1, {});
+  expect(t.replica().log.startOffset).toBeGreaterThan(0);
+  expect(await t.append("once", batch)).toBe(0);
+});
 
 it("continues after the remote records if an unclean election picks a replica without them", async () => {
   const topic = { "unclean.leader.election.enable": "true", "min.insync.replicas": "1" };
