@@ -15,6 +15,7 @@ import type { DiskFullError, DiskRoom } from "./directories/directory-health.ts"
 import { DelayedDeletion, type FileDeletion, settleDeletedSegments } from "./directories/file-deletion.ts";
 import type { OffsetCheckpoints } from "./directories/offset-checkpoints.ts";
 import type { SetAside } from "./directories/set-aside.ts";
+import { writeSyncedFile } from "./durability/atomic-file.ts";
 import type { DiskBacklog } from "./durability/disk-backlog.ts";
 import type { LazySyncs } from "./durability/lazy-syncs.ts";
 import type { SyncJournal } from "./durability/sync-journal.ts";
@@ -512,24 +513,19 @@ export class LogFolder {
     return snapshotBytes(this.producers.below(offset), (part) => this.env.codecs.crc32c(part));
   }
 
-  /** `segments` must be empty. The next sync makes the state durable. */
-  inheritProducers(segments: readonly Segment[], snapshot: Uint8Array): void {
-    this.create();
-    this.#snapshots.remove(() => true);
-    const file = this.#snapshots.inherit(segments[0]!.baseOffset, snapshot);
-    if (file === null) throw this.directory.full("the producer state of a new replica was to be written");
-    this.#unsyncedFiles.push(file);
-    this.reloadProducers(segments);
+  /** When this resolves, the state for a log that begins at `offset` is on stable storage. */
+  async writeInherited(offset: number, snapshot: Uint8Array): Promise<void> {
+    await writeSyncedFile(this.env.disk, this.#snapshots.inheritedPath(offset), snapshot);
+    await this.syncNames();
   }
 
-  /** Saves the producers of the segments before `first`. A crash can invalidate every later snapshot. */
-  keepProducers(segments: readonly Segment[], first: number): void {
-    if (first <= 0) return;
-    const { baseOffset } = segments[first]!;
-    // The file of the present start stays, because a crash can undo the deletion.
-    this.#snapshots.removeInherited(segments[0]!.baseOffset);
-    const file = this.#snapshots.inherit(baseOffset, this.producersBelow(baseOffset));
-    if (file !== null) this.#unsyncedFiles.push(file);
+  /** Keeps the file for a log that starts at `start`, and all later ones. */
+  removeInheritedBefore(start: number): void {
+    this.#snapshots.removeInherited((offsets) => offsets.filter((offset) => offset <= start).slice(0, -1));
+  }
+
+  removeSnapshots(): void {
+    this.#snapshots.remove(() => true);
   }
 
   /** After a truncation. */
@@ -540,12 +536,13 @@ export class LogFolder {
     this.resumePoints = [];
   }
 
-  /** Clears the epochs and producers of a log that restarts empty. */
-  clear(): void {
+  /** Clears the epochs and producers of a log that restarts empty at `start`. */
+  clear(start: number): void {
     this.epochs = new LeaderEpochCache();
     this.producers = new ProducerState();
-    this.#snapshots.remove(() => true);
-    this.#snapshots.removeInherited();
+    this.removeSnapshots();
+    // The earlier files stay, because a crash can bring back their segments.
+    this.#snapshots.removeInherited((offsets) => offsets.filter((offset) => offset >= start));
     this.snapshotSize = 0;
     this.resumePoints = [];
   }

@@ -49,6 +49,7 @@ import {
   truncateSegments,
 } from "./segments/segment-list.ts";
 import type { AbortedRange } from "./segments/transaction-index.ts";
+import { TieredProducers } from "./tiered-producers.ts";
 
 export class PartitionLog implements ReplicaLog {
   /** Counts truncations. Work that started before a truncation must not be applied after it. */
@@ -59,6 +60,7 @@ export class PartitionLog implements ReplicaLog {
   isClosedCleanly = false;
   readonly folder: LogFolder;
   readonly tail: LogTail;
+  readonly tieredProducers: TieredProducers = new TieredProducers(this);
   readonly #directory: ParentDirectory;
   #config: LogConfig;
   /** At least one; the last one, the active segment, takes appends. */
@@ -254,16 +256,6 @@ export class PartitionLog implements ReplicaLog {
     return this.folder.producers.check(batches, at, followsFailure);
   }
 
-  producersBelow(offset: number): Uint8Array {
-    return this.folder.producersBelow(offset);
-  }
-
-  inheritProducers(snapshot: Uint8Array): void {
-    this.#guard(() => this.folder.inheritProducers(this.#segments, snapshot));
-    this.#unsynced.hasNewNames = true;
-    this.tail.reset();
-  }
-
   // ---- Transactions ----
 
   checkMarker(end: TransactionEnd): MarkerCheck {
@@ -391,7 +383,7 @@ export class PartitionLog implements ReplicaLog {
     this.#guard(() => {
       this.#unsynced.deleteDelayedFiles();
       this.#unsynced.deleteSegments(this.#segments, offset, 0);
-      this.folder.clear();
+      this.folder.clear(offset);
       // Assigned last: if the disk fails before, the log still has its old segments.
       this.#segments = [this.#newSegment(offset)];
     });
@@ -421,7 +413,6 @@ export class PartitionLog implements ReplicaLog {
     this.#unsynced.hasNewStart = true;
     const first = this.#segments.findLastIndex(({ baseOffset }) => baseOffset <= offset);
     const delayMs = this.#config.fileDeleteDelayMs ?? 0;
-    if (this.#config.isTiered) this.#guard(() => this.folder.keepProducers(this.#segments, first));
     const deleted = this.#segments.splice(0, Math.max(0, first));
     this.#guard(() => this.#unsynced.deleteSegments(deleted, offset, delayMs));
     this.#directory.rounds.requestInBackground(this);

@@ -218,12 +218,8 @@ export class ProducerSnapshots {
     return file;
   }
 
-  /** The state is committed, so unlike a snapshot it is valid above the recovery point. */
-  inherit(offset: number, bytes: Uint8Array): DiskFile | null {
-    return writeNewFile(this.#env.disk, this.#inheritedPath(offset), bytes);
-  }
-
-  #inheritedPath(offset: number): string {
+  /** That file holds committed state, so unlike a snapshot it is valid above the recovery point. */
+  inheritedPath(offset: number): string {
     return `${this.#folder}/${paddedOffset(offset)}${inheritedSuffix}`;
   }
 
@@ -237,10 +233,11 @@ export class ProducerSnapshots {
     for (const file of this.#files()) if (isRemoved(file.offset)) this.#env.disk.remove(this.#pathOf(file));
   }
 
-  removeInherited(keptOffset = -1): void {
-    for (const name of this.#env.disk.list(this.#folder))
-      if (name.endsWith(inheritedSuffix) && Number(name.slice(0, 20)) !== keptOffset)
-        this.#env.disk.remove(`${this.#folder}/${name}`);
+  /** `choose` gets the offsets of the files in ascending order. */
+  removeInherited(choose: (offsets: number[]) => number[]): void {
+    const names = this.#env.disk.list(this.#folder).filter((name) => name.endsWith(inheritedSuffix));
+    for (const offset of choose(names.sort().map((name) => Number(name.slice(0, 20)))))
+      this.#env.disk.remove(this.inheritedPath(offset));
   }
 
   /** The newest intact snapshot up to `endMax`, or else the state of a log that begins at `start`. */
@@ -249,7 +246,7 @@ export class ProducerSnapshots {
       const producers = file.isSnapshot && file.offset <= endMax ? this.#read(this.#pathOf(file)) : null;
       if (producers) return { producers, end: file.offset };
     }
-    return { producers: this.#read(this.#inheritedPath(start)) ?? new ProducerState(), end: start };
+    return { producers: this.#read(this.inheritedPath(start)) ?? new ProducerState(), end: start };
   }
 
   #read(path: string): ProducerState | null {

@@ -146,6 +146,19 @@ export interface BatchesAhead {
   readonly bytes: Uint8Array;
 }
 
+/** The state of producers whose batches are only in tiered storage. */
+export interface SavedProducers {
+  /** What a replica needs if it starts empty at `offset`, as a snapshot. */
+  below(offset: number): Uint8Array;
+  /** For such a replica, while its log is empty. It must take no batch until this returns true. */
+  inherit(snapshot: Uint8Array): boolean;
+  /**
+   * Calls `raiseStart` once the log may start at `offset`, which is at once unless the log is tiered. The
+   * call is dropped if the log is truncated first, or if a later one takes its place.
+   */
+  saveBelow(offset: number, raiseStart: () => void): void;
+}
+
 export interface ReplicaLog {
   readonly startOffset: number;
   /** Follows `startOffset` once a crash cannot lower that again, or the disk is too full to store it. */
@@ -165,6 +178,7 @@ export interface ReplicaLog {
   readonly sizeBytes: number;
   readonly purges: Purges;
   readonly producerExpiry: ProducerExpiry;
+  readonly tieredProducers: SavedProducers;
 
   /**
    * Appends whole, validated batches. Base offsets and leader epoch are set in place in `batches`, which the
@@ -183,10 +197,6 @@ export interface ReplicaLog {
   /** Whether the producer has an open transaction in this epoch. */
   hasOpenTransaction(producerId: number, producerEpoch: number): boolean;
   producers(): ProducerStatus[];
-  /** The producer state that a replica needs if it starts empty at `offset`, as a snapshot. */
-  producersBelow(offset: number): Uint8Array;
-  /** For such a replica, while its log is empty. Durable with the next sync. */
-  inheritProducers(snapshot: Uint8Array): void;
   /**
    * Where readers of committed records have to stop: the first offset of the oldest transaction that is open,
    * or whose marker is not below `highWatermark`; `highWatermark` without one.

@@ -15,8 +15,8 @@ import type { RoleHost } from "./replica-context.ts";
 
 /**
  * report: the positions moved. newRound: the log was truncated, or the leader expected another position.
- * retryLater: the leader could not serve the partition, the disk is full, or a checkpoint must be written
- * first. none: nothing to do.
+ * retryLater: the leader could not serve the partition, the disk is full, or a checkpoint or the producer
+ * state must be written first. none: nothing to do.
  */
 export type FollowerAction = "report" | "newRound" | "retryLater" | "none";
 
@@ -196,9 +196,7 @@ export class FollowerRole {
     const { log } = this;
     if (readOffset !== log.end || log.startOffset < log.end) return "newRound";
     if (log.sizeBytes > 0) this.#restartEmptyAt(readOffset);
-    log.inheritProducers(records);
-    log.requestSync();
-    return "none";
+    return log.tieredProducers.inherit(records) ? "none" : "retryLater";
   }
 
   #append(records: Uint8Array): void {
@@ -225,7 +223,7 @@ export class FollowerRole {
       this.#host.changed();
     }
     const logStart = Math.min(part.logStartOffset, this.#highWatermark);
-    if (logStart > log.startOffset) log.raiseStart(logStart);
+    if (logStart > log.startOffset) log.tieredProducers.saveBelow(logStart, () => log.raiseStart(logStart));
     if (part.expiredEnd > 0) log.producerExpiry.raiseEnd(Math.min(part.expiredEnd, log.end));
   }
 

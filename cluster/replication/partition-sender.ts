@@ -168,7 +168,7 @@ export class PartitionSender implements RecordSender {
     const from = this.#nextOffset;
     if (this.#lacksProducers && from < log.end) {
       this.#lacksProducers = false;
-      return this.#part(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE, log.producersBelow(from), -1);
+      return this.#part(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE, log.tieredProducers.below(from), -1);
     }
     this.#coldRead = null;
     const canRead = from < log.end && (maxBytes > 0 || minOneBatch);

@@ -214,8 +214,14 @@ export class PartitionTier implements RemoteLog {
     const { pointer, role } = this;
     this.#backlog.note(pointer.end, role.highWatermark, this.#nowMs);
     if (pointer.start > this.#sweptStart) this.#nextSweep ??= { start: pointer.start, sinceMs: this.#nowMs };
-    const start = Math.max(Math.min(pointer.start, role.highWatermark), this.#startAfterLocalRetention());
+    const start = Math.min(pointer.start, role.highWatermark);
     if (start > this.localStart) role.deleteRecordsBefore(start);
+    const localStart = this.#startAfterLocalRetention();
+    if (localStart <= this.localStart) return;
+    this.log.tieredProducers.saveBelow(localStart, () => {
+      if (this.isActive && this.#startAfterLocalRetention() >= localStart)
+        role.deleteRecordsBefore(localStart);
+    });
   }
 
   #startAfterLocalRetention(): number {
