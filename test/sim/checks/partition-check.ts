@@ -274,9 +274,12 @@ class ProducerCheck {
         () => `${where}: ${what}; a retry gives ${JSON.stringify(retry)}`,
       );
       const next = partition.log.checkSequence(nextBatch(bytes), 0);
+      // As in Kafka, a leader whose log restarted above deleted records writes their retries again. The next
+      // batch may be among those records too.
+      const isDeleted = next.kind === "duplicate" && next.lastOffset < partition.logStartOffset;
       this.#view.checks.hold(
         "partition: producer state matches the log",
-        next.kind === "append",
+        next.kind === "append" || isDeleted,
         () => `${where}: ${what}; the next batch gives ${JSON.stringify(next)}`,
       );
     }
