@@ -3,6 +3,7 @@
 import { isReassigning, type MetadataImage, type PartitionImage } from "../../../cluster/metadata/image.ts";
 import { machineIn } from "../plan.ts";
 import type { SimNode } from "../sim-node.ts";
+import { riskyTopic } from "../tiered/plan.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
 export class MetadataCheck {
@@ -57,7 +58,8 @@ export class MetadataCheck {
     this.#checkRegistrations(before, after);
   }
 
-  #checkPartition({ leader, isr, replicas, elr }: PartitionImage, image: MetadataImage, where: string): void {
+  #checkPartition(partition: PartitionImage, image: MetadataImage, where: string): void {
+    const { topicId, leader, isr, replicas, elr } = partition;
     const { checks } = this.#view;
     checks.hold(
       "metadata: a leader is in sync and not fenced",
@@ -70,6 +72,8 @@ export class MetadataCheck {
         elr.every((id) => replicas.includes(id) && !isr.includes(id)),
       () => `${where}: replicas ${replicas}, in sync ${isr}, eligible ${elr}`,
     );
+    // With min.insync.replicas=1, one lost disk can be that of the only replica in sync.
+    if (image.topics.get(topicId)!.name === riskyTopic) return;
     checks.hold(
       "metadata: ISR and ELR are never both empty",
       isr.length + elr.length > 0,
