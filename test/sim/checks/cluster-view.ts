@@ -26,6 +26,8 @@ export class ClusterView {
    * Until they register again, ISRs may be wrong about them.
    */
   readonly lostRecords = new Map<number, number>();
+  /** The same brokers, also after they have registered again. */
+  readonly everLostRecords = new Set<number>();
   /** The AlterPartition requests that leaders sent to the controller, by topic id and partition. */
   readonly isrRequests = new Map<string, AlterPartitionItem[]>();
   /**
@@ -89,6 +91,7 @@ export class ClusterView {
 
   noteLostRecords(node: SimNode): void {
     this.lostRecords.set(node.id, this.latest.brokers.get(node.id)?.epoch ?? -1);
+    this.everLostRecords.add(node.id);
   }
 
   /** ISRs may be wrong about this broker. */

@@ -73,7 +73,8 @@ export class MetadataCheck {
       () => `${where}: replicas ${replicas}, in sync ${isr}, eligible ${elr}`,
     );
     // With min.insync.replicas=1, one lost disk can be that of the only replica in sync.
-    if (image.topics.get(topicId)!.name === riskyTopic) return;
+    const isRisky = image.topics.get(topicId)!.name === riskyTopic;
+    if (isRisky && replicas.some((id) => this.#view.everLostRecords.has(id))) return;
     checks.hold(
       "metadata: ISR and ELR are never both empty",
       isr.length + elr.length > 0,
