@@ -1,4 +1,4 @@
-// test: a tiered log recognizes the retry of a batch that it no longer has, whenever the power is cut.
+// test: a tiered log recognizes the retry of a batch that is only in the store, whenever the power is cut.
 import { describe, expect, it } from "vitest";
 import { cutModes } from "../../base/virtual/file-content.ts";
 import { createVirtualWorld } from "../../base/virtual/world.ts";
@@ -58,11 +58,14 @@ describe.each(cutModes)("after a power cut in which unsynced data is %s", (cutMo
     for (let seed = 0; seed < 20; seed++) {
       const { world, node, open, log, append } = await fixture(seed);
       log.truncateFullyAndStartAt(20);
-      while (!log.tieredProducers.inherit(snapshot)) await world.runFor(0.5);
+      for (let step = 0; !log.tieredProducers.inherit(snapshot); step++) {
+        expect(step).toBeLessThan(1_000);
+        await world.runFor(0.5);
+      }
       append(2);
       node.crash({ kind: "power", cutMode });
       const second = await open();
-      expect(second.forgotten()).toEqual([]);
+      expect([second.log.startOffset, second.forgotten()]).toEqual([20, []]);
     }
   });
 });
