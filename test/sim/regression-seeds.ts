@@ -87,7 +87,7 @@ const bugs: Readonly<Record<string, string>> = {
   "slow-a27225-27": "a broker that was short of CPU did not come back when another one was isolated",
   "slow-a27225-79": "a broker that stalled for almost a second at a time was not set aside within 15 s",
   "queues-jan4z-116": "a deposed leader granted a claim on a job that its successor had finished",
-  "tiered-jan5z-134": "a power loss made a replica forget a producer whose batches were only remote",
+  "tiered-jan5p-148": "a crash made a replica forget a producer whose batches were only remote",
 };
 
 export const regressionSeeds: string[] = Object.keys(bugs);
