@@ -113,6 +113,14 @@ describe("a leader that its followers cannot connect to", () => {
     expect(logOf(cluster)).toMatch(/warn.*cannot connect.*advertised\.listener/i);
   });
 
+  it("is warned of as a controller, once stale DNS cannot explain it", async () => {
+    const { cluster, sick, firewall } = await fixture("controller");
+    await cluster.world.runFor(60_000);
+    firewall("drop");
+    await cluster.until("another controller", () => ![sick, -1].includes(controllerOf(cluster)));
+    expect(logOf(cluster)).toMatch(/warn most voters or brokers cannot connect.*quorum\.voters/);
+  });
+
   it("hands over as a dedicated controller that only the other voters can connect to", async () => {
     const cluster = await VirtualBrokers.start(4, (id) =>
       id <= 3 ? { "process.roles": "controller", listeners: null } : {},
@@ -185,6 +193,29 @@ describe("a leader that its followers cannot connect to", () => {
     cluster.world.fabric.setFirewall(`n${sick}`, `n${other}`, "refuse");
     await cluster.world.runFor(15_000);
     expect(partitionOf(cluster, "pair").leaderEpoch).toBeLessThanOrEqual(1);
+  });
+});
+
+describe("a new cluster whose nodes start one by one, while DNS caches their names as missing", () => {
+  it.each([
+    [[1, 2, 3], 2_000],
+    [[2, 1, 3], 12_000],
+    [[3, 4, 1, 2], 300],
+  ])("logs no warning in the order %j, %i ms apart", async (order, gapMs) => {
+    const cluster = await VirtualBrokers.start(order.length, {}, []);
+    const { world } = cluster;
+    for (const [at, id] of order.entries()) {
+      for (const later of order.slice(at + 1)) {
+        world.fabric.setFirewall(`n${id}`, `n${later}`, "refuse");
+        cluster.env.clock.after(30_000, () => world.fabric.setFirewall(`n${id}`, `n${later}`, null));
+      }
+      cluster.node(id).start();
+      await world.runFor(gapMs);
+    }
+    await world.runFor(35_000);
+    expect(cluster.nodes.flatMap(({ running }) => running!.notReady())).toEqual([]);
+    expect(logOf(cluster)).toContain("tries to hand over the metadata log");
+    expect(world.logs.lines.filter(({ level }) => level !== "info")).toEqual([]);
   });
 });
 

@@ -1,6 +1,7 @@
 // core: decides when a Raft leader that still has its quorum should transfer its leadership anyway. Raft
 // works as long as messages flow in either direction, but brokers have to open connections to the active
 // controller. And while the leader's disk hangs, one more failure would stop the metadata log.
+import { limits } from "../../../base/limits.ts";
 import type { RaftTicks } from "../core/events.ts";
 
 /** In election timeouts: how long the leader's disk may lack committed entries without making progress. */
@@ -12,13 +13,29 @@ const forgetTimeouts = 30;
 /** The leader stops waiting for a handover this many election timeouts after it was due. */
 const handoverTimeouts = 2;
 
-export type Unfitness = "unreachable" | "hungDisk";
+type Unfitness = "unreachable" | "hungDisk";
 
 export interface LeaderView {
   /** A majority of the voters can connect to this node, and at least half of the observers. */
   readonly isReachable: boolean;
   readonly durableEnd: number;
   readonly commitEnd: number;
+}
+
+/** What a leader logs when it hands over. If its address is wrong for good, the other voters warn of that. */
+export function handoverNote(reason: Unfitness, uptimeMs: number): { level: "info" | "warn"; text: string } {
+  if (reason === "hungDisk") {
+    const text = "fsync of the metadata log does not return, so this node tries to hand that log over";
+    return { level: "warn", text };
+  }
+  const text =
+    "most voters or brokers cannot connect to this node, so it tries to hand over the metadata log";
+  if (uptimeMs < limits.staleAddressMsMax)
+    return { level: "info", text: `${text}. After a start, DNS can take a minute to return its address` };
+  return {
+    level: "warn",
+    text: `${text}. Check the network, and its address in their controller.quorum.voters`,
+  };
 }
 
 export class LeaderFitness {

@@ -28,7 +28,7 @@ import { RaftCore } from "../core/step.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 import { EffectRunner } from "./effect-runner.ts";
 import { formerVoterText, markFormerVoter } from "./former-voter.ts";
-import { LeaderFitness, type Unfitness } from "./leader-fitness.ts";
+import { handoverNote, LeaderFitness } from "./leader-fitness.ts";
 import { Proposals, TransferWaiters, VoterRequests } from "./pending-requests.ts";
 import { type RaftNodeOptions, type RaftTiming, raftTiming, ticksOf } from "./raft-settings.ts";
 import { contactOf, type QuorumContact, RaftMetrics, type RaftStatus, statusOf } from "./raft-status.ts";
@@ -55,13 +55,6 @@ const roomToLead = 64 * 1024;
 /** An older cluster than this does not stop for another one, which has more likely got a wrong address. */
 const newClusterMs = 24 * 60 * 60 * 1_000;
 
-const handoverTexts: Readonly<Record<Unfitness, string>> = {
-  unreachable:
-    "most voters or brokers cannot connect to this node, so it tries to hand over the metadata log. Check " +
-    "the network, and its address in their controller.quorum.voters",
-  hungDisk: "fsync of the metadata log does not return, so this node tries to hand that log over",
-};
-
 export class RaftNode {
   readonly journal: Journal;
   private readonly options: RaftNodeOptions;
@@ -70,6 +63,7 @@ export class RaftNode {
   private readonly log: ReplicaLog;
   private readonly timing: RaftTiming;
   private readonly pace: Pace;
+  private readonly createdMs: number;
   private leaderSlowdown = 0;
   private tickedMs: number | null = null;
   private readonly proposals: Proposals;
@@ -91,6 +85,7 @@ export class RaftNode {
     this.options = options;
     this.env = options.env;
     this.clock = options.env.clock;
+    this.createdMs = this.clock.monotonicMs();
     this.log = options.log;
     this.timing = options.timing ?? raftTiming();
     this.pace = new Pace(this.timing.tickMs);
@@ -482,7 +477,8 @@ export class RaftNode {
     const view = role === "leader" ? { isReachable: this.isReachable(), durableEnd, commitEnd } : null;
     const reason = this.fitness.tick(view);
     if (reason === null) return;
-    this.env.log.warn({ term }, handoverTexts[reason]);
+    const { level, text } = handoverNote(reason, this.clock.monotonicMs() - this.createdMs);
+    this.env.log[level]({ term }, text);
     this.post({ kind: "transfer" });
   }
 
