@@ -7,6 +7,7 @@ import { missingPostgres, startPostgres } from "../../../test/connect/servers/po
 import { recordsOf, TestWorker } from "../../../test/connect/test-worker.ts";
 import { skipWhen } from "../../../test/parts/missing.ts";
 import { runMain } from "../../../test/support/commands/run-main.ts";
+import { until } from "../../../test/support/until.ts";
 import { Cluster } from "../../../testing/index.ts";
 import { configTexts } from "../../options.ts";
 
@@ -289,8 +290,10 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     await shop.sql("ALTER TABLE t ALTER n TYPE boolean USING n > 0");
     await shop.sql("INSERT INTO t VALUES (4); INSERT INTO other VALUES (1)");
     await expect.poll(() => shop.liveKeys(`${shop.name}.public.other`)).toHaveLength(1);
-    await expect.poll(shop.flags).toEqual(["refused-rows:public.t"]);
-    const [allow, snapshot] = (await worker.flags(shop.name))[0]!.repair.split(" && ");
+    // The backfill that follows the migration clears the flag, until its own rows are refused.
+    const flag = await until("the table is flagged", async () => (await worker.flags(shop.name))[0]);
+    expect(flag.id).toBe("refused-rows:public.t");
+    const [allow, snapshot] = flag.repair.split(" && ");
     // A backfill whose rows are refused too has made up for nothing.
     expect([await runRepair(worker, snapshot!), await shop.flags()]).toEqual([1, ["refused-rows:public.t"]]);
     await runMain([...allow!.split(" ").slice(1), "--bootstrap", cluster.bootstrap]);
