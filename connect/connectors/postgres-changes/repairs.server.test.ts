@@ -290,10 +290,13 @@ describe("a repair", { ...skipWhen(missingPostgres), timeout: 120_000 }, () => {
     await shop.sql("ALTER TABLE t ALTER n TYPE boolean USING n > 0");
     await shop.sql("INSERT INTO t VALUES (4); INSERT INTO other VALUES (1)");
     await expect.poll(() => shop.liveKeys(`${shop.name}.public.other`)).toHaveLength(1);
-    // The backfill that follows the migration clears the flag, until its own rows are refused.
-    const flag = await until("the table is flagged", async () => (await worker.flags(shop.name))[0]);
-    expect(flag.id).toBe("refused-rows:public.t");
-    const [allow, snapshot] = flag.repair.split(" && ");
+    // The backfill that follows the migration clears the flag until its own rows are refused.
+    const flags = await until("the table is flagged", async () => {
+      const raised = await worker.flags(shop.name);
+      return raised.length > 0 && raised;
+    });
+    expect(flags.map(({ id }) => id)).toEqual(["refused-rows:public.t"]);
+    const [allow, snapshot] = flags[0]!.repair.split(" && ");
     // A backfill whose rows are refused too has made up for nothing.
     expect([await runRepair(worker, snapshot!), await shop.flags()]).toEqual([1, ["refused-rows:public.t"]]);
     await runMain([...allow!.split(" ").slice(1), "--bootstrap", cluster.bootstrap]);
