@@ -113,7 +113,21 @@ describe("a leader that its followers cannot connect to", () => {
     expect(logOf(cluster)).toMatch(/warn.*cannot connect.*advertised\.listener/i);
   });
 
-  it("is warned of as a controller, once stale DNS cannot explain it", async () => {
+  it.each([
+    ["voters", [1, 2, 3]],
+    ["brokers", [4]],
+  ])("hands over quietly after a start, and the %s warn if the fault lasts", async (_who, from) => {
+    const cluster = await VirtualBrokers.start(4, (id) =>
+      id <= 3 ? { "process.roles": "controller", listeners: null } : {},
+    );
+    const sick = controllerOf(cluster);
+    for (const id of from) cluster.world.fabric.setFirewall(`n${id}`, `n${sick}`, "drop");
+    await cluster.world.runFor(90_000);
+    expect(logOf(cluster)).toContain("info most voters or brokers cannot connect");
+    expect(logOf(cluster)).toContain(`warn cannot connect to controller ${sick}`);
+  });
+
+  it("warns as a controller, once stale DNS cannot explain it", async () => {
     const { cluster, sick, firewall } = await fixture("controller");
     await cluster.world.runFor(60_000);
     firewall("drop");

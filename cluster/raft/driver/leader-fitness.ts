@@ -22,7 +22,7 @@ export interface LeaderView {
   readonly commitEnd: number;
 }
 
-/** What a leader logs when it hands over. If its address is wrong for good, the other voters warn of that. */
+/** What a leader logs when it hands over. If the fault lasts, the nodes that cannot connect warn of it. */
 export function handoverNote(reason: Unfitness, uptimeMs: number): { level: "info" | "warn"; text: string } {
   if (reason === "hungDisk") {
     const text = "fsync of the metadata log does not return, so this node tries to hand that log over";
