@@ -166,7 +166,7 @@ function memoryLimitBytes(): number {
 /** `limitBytes` is this broker's part of the node's memory. */
 function withMemoryBudget(config: NodeConfig, { log, metrics }: Env, limitBytes: number): NodeConfig {
   const memoryBudgetBytes = config.memoryBudgetBytes ?? defaultBudgetBytes(limitBytes);
-  metrics.gauge("ottla_memory_limit_bytes", "This broker's part of its container or machine").set(limitBytes);
+  metrics.gauge("ottla_memory_limit_bytes", "This broker's share of the available memory").set(limitBytes);
   if (memoryBudgetBytes > limitBytes / 2) {
     const text =
       "ottla.memory.budget.bytes is more than half of this broker's memory; lower it, or add memory";

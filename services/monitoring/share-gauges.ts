@@ -16,10 +16,10 @@ const gauges: readonly (readonly [name: string, help: string, fold: Fold])[] = [
     (sum, one) => sum + Math.max(0, one.lag - one.heldCount - one.delayedCount),
   ],
   ["held_records", "Records that workers hold", (sum, one) => sum + Math.max(0, one.heldCount)],
-  ["delayed_records", "Records that wait for the end of a delay", (sum, one) => sum + one.delayedCount],
+  ["delayed_records", "Records that wait for a delayed retry", (sum, one) => sum + one.delayedCount],
   [
     "deleted_records",
-    "Records that were deleted before they were finished, since the offsets were set",
+    "Records that were deleted before they were finished, since the group was last reset or moved",
     (sum, one) => sum + one.deletedCount,
   ],
   [
@@ -29,7 +29,7 @@ const gauges: readonly (readonly [name: string, help: string, fold: Fold])[] = [
   ],
   [
     "failed_records",
-    "Records that were rejected, ran out of attempts or became dead letters since the offsets were set",
+    "Records that were rejected, ran out of attempts or became dead letters since the last reset or move",
     (sum, one) => sum + one.state.failedCount,
   ],
   ["waiting_seconds", "Age of the oldest waiting record", (max, one) => Math.max(max, one.waitedSeconds)],

@@ -89,7 +89,7 @@ export class DiskSpace {
       [...this.#states].map(([directory, state]) => ({ labels: { directory }, value: state[key] }));
     const labels = ["directory"];
     metrics.observed("ottla_log_dir_free_bytes", "Free space of a log directory", labels, each("freeBytes"));
-    const help = "0: the disk has room; 1: producers are refused; 2: consumer groups too";
+    const help = "0 if the disk has room, 1 if producers are refused, 2 if consumer groups are refused too";
     metrics.observed("ottla_log_dir_full", help, labels, each("level"));
     const totalHelp = "Size of the disk of a log directory";
     metrics.observed("ottla_log_dir_total_bytes", totalHelp, labels, () => this.#diskSizes());

@@ -146,8 +146,8 @@ export class RaftMetrics {
   private electedTerm = -1;
 
   constructor(metrics: Metrics) {
-    this.term = metrics.gauge("kafka_server_raft_metrics_current_epoch", "Term of the metadata consensus.");
-    this.leads = metrics.gauge("ottla_raft_is_leader", "1 on the node that leads the metadata consensus.");
+    this.term = metrics.gauge("kafka_server_raft_metrics_current_epoch", "Raft term of the metadata log.");
+    this.leads = metrics.gauge("ottla_raft_is_leader", "1 on the leader of the metadata quorum.");
     this.commitEnd = metrics.gauge(
       "kafka_server_raft_metrics_high_watermark",
       "End (exclusive) of the committed metadata log.",
