@@ -30,6 +30,8 @@ const reasons = new Map([
 ]);
 
 function problemOf({ path }: Page, { language, reason, text }: Block): string | null {
+  // The tests of the command line parse these examples.
+  if (reason === "help" && path.startsWith("docs/reference/cli/")) return null;
   if (reason?.endsWith(".test.ts")) {
     const test = join(root, reason);
     return existsSync(test) && readFileSync(test, "utf8").includes(path)
@@ -87,13 +89,19 @@ describe.each([...guidePages(), ...operatorPages()].map((page) => [page.path, pa
   },
 );
 
-it.each(["", "=slow", "=containers", "=synopsis", "=output", "=foreign", "=test/manual/links.test.ts"])(
-  "a command that could run cannot be marked as fragment%s",
-  (reason) => {
-    const text = `\`\`\`sh fragment${reason}\nnpx ottla connect preview orders.json\n\`\`\`\n`;
-    expect(problemsOf({ path: "docs/guide/connect/schemas.md", text })).toHaveLength(1);
-  },
-);
+it.each([
+  "",
+  "=slow",
+  "=containers",
+  "=synopsis",
+  "=output",
+  "=foreign",
+  "=help",
+  "=test/manual/links.test.ts",
+])("a command that could run cannot be marked as fragment%s", (reason) => {
+  const text = `\`\`\`sh fragment${reason}\nnpx ottla connect preview orders.json\n\`\`\`\n`;
+  expect(problemsOf({ path: "docs/guide/connect/schemas.md", text })).toHaveLength(1);
+});
 
 it.each(["broker", "worker"] as const)("notices a misspelled setting of a %s", (mode) => {
   expect(() => warningsOf(mode, "listenrs=x\n")).toThrow("listenrs");

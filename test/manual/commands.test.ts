@@ -28,7 +28,9 @@ function problemsOf(text: string): string[] {
   }
   const known = ["--help", ...command.options.map(({ long }) => long)];
   // In `ottla bench ... --kafka`, the flag belongs to a subcommand.
-  known.push(...command.commands.flatMap(({ options }) => options.map(({ long }) => long)));
+  // `ottla bench all` passes its flags on to them.
+  const { commands } = text.startsWith("bench all") ? command.parent! : command;
+  known.push(...commands.flatMap(({ options }) => options.map(({ long }) => long)));
   const flags = text.match(/(?<![\w-])--[a-z][a-z\d-]*/g) ?? [];
   return flags.filter((flag) => !known.includes(flag)).map((flag) => `${text}: there is no flag ${flag}`);
 }
