@@ -69,8 +69,7 @@ export function flagSets(): FlagSet[] {
     },
     {
       heading: "Schema registry",
-      about:
-        "By default, a command uses the [brokers' own registry](../../operate/schema-registry.md).",
+      about: "By default, a command uses the [brokers' own registry](../../operate/schema-registry.md).",
       flags: addedBy(withRegistry),
     },
     {
