@@ -5,8 +5,8 @@ import { avro } from "../../registry/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { builtPages } from "../../tools/console/built-pages.ts";
 import { skipWhen } from "../parts/missing.ts";
-import { testConsole, testToken } from "./api-client.ts";
-import { missingChromium, openConsole } from "./browser.ts";
+import { type TestConsole, testConsole, testToken } from "./api-client.ts";
+import { type ConsoleTab, missingChromium, openConsole } from "./browser.ts";
 import { searchPage } from "./records-fixture.ts";
 
 const id = { name: "id", type: "long" } as const;
@@ -17,7 +17,60 @@ const second = avro({
   fields: [id, { name: "tax", type: "int", doc: "<img src=x>", default: 0 }],
 });
 
-it("shows versions, their differences and decoded records", {
+async function changeAndDelete(tab: ConsoleTab, served: TestConsole): Promise<void> {
+  const { page } = tab;
+  const subject = "<img src=x>/\u202e?&#";
+  const register = async (text: string, after: { version: number; id: number } | null) =>
+    (
+      await served.api.schemas.register.$post({
+        json: { subject, type: "AVRO", text, references: [], after },
+      })
+    ).json();
+  await register('"long"', { version: 1, id: (await register('"int"', null)).id });
+  const dialog = page.getByRole("dialog");
+  const press = (name: string) => page.getByRole("button", { name, exact: true }).press("Enter");
+  const confirm = async (name: string): Promise<void> => {
+    expect(await dialog.textContent()).toContain("<img src=x>/\\u202e?&#");
+    await press(name);
+    await dialog.waitFor({ state: "detached" });
+  };
+  await tab.go(`subject?name=${encodeURIComponent(subject)}`);
+  for (const [label, level] of [
+    ["FULL", "FULL"],
+    ["Default (BACKWARD)", "BACKWARD"],
+  ] as const) {
+    await press("Change compatibility");
+    await dialog.getByLabel("Level").selectOption({ label });
+    if (level === "FULL") await tab.check("schemas-compatibility");
+    await confirm("Change");
+    await page.locator(".badge", { hasText: level }).waitFor();
+  }
+  await press("Delete version");
+  await tab.checkLayout("schemas-delete-version");
+  await confirm("Delete");
+  await press("Delete version permanently");
+  expect(await dialog.getByRole("button", { name: "Delete" }).isDisabled()).toBe(true);
+  await dialog.getByLabel("to confirm").fill("delete");
+  await tab.checkLayout("schemas-delete-permanently");
+  await confirm("Delete");
+  await page.getByRole("heading", { name: "Version 1", exact: true }).waitFor();
+  await press("Delete subject");
+  await confirm("Delete");
+  await page.getByRole("heading", { name: "Version 1 (deleted)" }).waitFor();
+  await tab.checkLayout("schemas-deleted-subject");
+  await tab.go("schemas");
+  await page.getByLabel("Show deleted subjects").press("Space");
+  const row = page.getByRole("row", { name: /<img src=x>.*Deleted/ });
+  await row.waitFor();
+  await tab.checkLayout("schemas-deleted-list");
+  await row.getByRole("link").click();
+  await press("Delete subject permanently");
+  await dialog.getByLabel("to confirm").fill("delete");
+  await confirm("Delete");
+  await page.getByRole("heading", { name: "Schemas", exact: true }).waitFor();
+}
+
+it("shows versions, their differences and decoded records, and deletes them", {
   ...skipWhen(missingChromium),
   timeout: 240_000,
 }, async () => {
@@ -100,6 +153,7 @@ it("shows versions, their differences and decoded records", {
   await see("Avro id 2", "schemas-record");
   await tab.go("subject?name=gone");
   await see("Not found.", "schemas-missing");
+  await changeAndDelete(tab, served);
 
   const conditions = [{ field: "json", name: "tax", operator: "greater", text: "10" } as const];
   const { rows } = await searchPage(served, { topic: "orders", conditions });

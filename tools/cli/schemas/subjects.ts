@@ -1,7 +1,7 @@
 // `ottla schemas list | show | config | delete`.
 import { indentJson } from "../../../base/indent-json.ts";
-import type { RegistryClient } from "../../../client/schemas/registry-client.ts";
 import type { RegistryConfig, StoredSchema } from "../../../client/schemas/registry-responses.ts";
+import { deleteVersions, versionsToDelete } from "../../../registry/tools/subject-changes.ts";
 import { type ConnectionFlags, type ExecuteOptions, isExecuted, notExecuted } from "../options/options.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { visible } from "../output/visible.ts";
@@ -98,11 +98,9 @@ export async function deleteSchemas(
 ): Promise<void> {
   const { permanent = false } = options;
   const executes = isExecuted(options);
-  const versions = await usingRegistry(options, async ({ client }) => {
-    if (executes) return await remove(client, subject, version, permanent);
-    if (version === undefined) return await client.versions(subject, { deleted: permanent });
-    return [(await client.version(subject, version, { deleted: permanent })).version];
-  });
+  const versions = await usingRegistry(options, ({ client }) =>
+    (executes ? deleteVersions : versionsToDelete)(client, { subject, version, permanent }),
+  );
   if (permanent) progress(runningProducers);
   if (options.json) return printJson({ subject, versions, permanent, executed: executes });
   const what = `version${versions.length === 1 ? "" : "s"} ${versions.join(", ")} of ${visible(subject)}`;
@@ -111,14 +109,4 @@ export async function deleteSchemas(
     : "from lists and compatibility checks; records stay readable";
   print(`${executes ? "deleted" : "would delete"} ${what} ${effect}`);
   if (!executes) progress(notExecuted);
-}
-
-function remove(
-  client: RegistryClient,
-  subject: string,
-  version: number | undefined,
-  permanent: boolean,
-): Promise<number[]> {
-  if (version === undefined) return client.deleteSubject(subject, { permanent });
-  return client.deleteVersion(subject, version, { permanent }).then((deleted) => [deleted]);
 }

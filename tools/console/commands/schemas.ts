@@ -1,4 +1,4 @@
-// The commands that print, check and register schemas.
+// The commands that print, check, register and delete schemas, and set their compatibility.
 import type { OttlaCommand } from "./ottla-command.ts";
 
 export function showSchema(subject: string, version: number, flags: readonly string[]): OttlaCommand {
@@ -7,6 +7,21 @@ export function showSchema(subject: string, version: number, flags: readonly str
 
 export function showSchemaById(id: string, flags: readonly string[]): OttlaCommand {
   return { name: ["schemas", "show"], flags: ["--id", id, ...flags] };
+}
+
+export function deleteSchemas(
+  { subject, version, permanent }: { subject: string; version?: number | undefined; permanent: boolean },
+  flags: readonly string[],
+): OttlaCommand {
+  return {
+    name: ["schemas", "delete"],
+    operands: version === undefined ? [subject] : [subject, String(version)],
+    flags: [...(permanent ? ["--permanent"] : []), "--execute", ...flags],
+  };
+}
+
+export function setCompatibility(subject: string, level: string, flags: readonly string[]): OttlaCommand {
+  return { name: ["schemas", "config"], operands: [subject], flags: ["--compatibility", level, ...flags] };
 }
 
 export const schemaFiles = { AVRO: "schema.avsc", JSON: "schema.json", PROTOBUF: "schema.proto" } as const;

@@ -164,7 +164,10 @@ function References({
   onChange: (references: readonly ReferenceFields[]) => void;
 }): ReactNode {
   const isEnabled = references.length > 0;
-  const subjects = usePolled(["schemas"], () => api.schemas.list.$get(), { everyMs: false, isEnabled });
+  const subjects = usePolled(["schemas"], () => api.schemas.list.$get({ query: {} }), {
+    everyMs: false,
+    isEnabled,
+  });
   if (!isEnabled) return null;
   const rows = references.map((one, at) => {
     const set = (changes: Partial<ReferenceFields>): void =>

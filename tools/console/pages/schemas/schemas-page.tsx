@@ -3,8 +3,8 @@ import type { ReactNode } from "react";
 import type { SubjectRow } from "../../server/schemas/routes.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
-import { Button, Filter } from "../ui/controls.tsx";
-import { Card, Empty, Page } from "../ui/layout.tsx";
+import { Button, Check, Filter } from "../ui/controls.tsx";
+import { Badge, Card, Empty, Page } from "../ui/layout.tsx";
 import { NamedLink, TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { type Column, Table } from "../ui/table.tsx";
@@ -30,7 +30,7 @@ const columns: readonly Column<SubjectRow>[] = [
     width: 130,
     isNumber: true,
     sortBy: (row) => row.version,
-    cell: (row) => row.version,
+    cell: (row) => (row.isDeleted ? <Badge tone="warning">Deleted</Badge> : row.version),
   },
   { title: "Schema id", width: 110, isNumber: true, sortBy: ({ id }) => id, cell: ({ id }) => id },
 ];
@@ -41,7 +41,9 @@ export function SchemasPage(): ReactNode {
 }
 
 function SubjectsPage(): ReactNode {
-  const list = usePolled(["schemas"], () => api.schemas.list.$get());
+  const [deleted] = useParameter("deleted");
+  const query = deleted === "" ? {} : { deleted: "true" };
+  const list = usePolled(["schemas", query], () => api.schemas.list.$get({ query }), { keepsPrevious: true });
   const add = list.data && (
     <Button variant="primary" icon="plus" onClick={() => navigate("new-schema")}>
       New subject
@@ -56,7 +58,16 @@ function SubjectsPage(): ReactNode {
 
 function Subjects({ subjects }: { subjects: readonly SubjectRow[] }): ReactNode {
   const [filter, setFilter] = useParameter("filter");
+  const [deleted, setDeleted] = useParameter("deleted");
   const hasAny = subjects.length > 0;
+  const controls = (
+    <>
+      {hasAny && <Filter label="Filter subjects" value={filter} onChange={setFilter} />}
+      <Check value={deleted !== ""} onChange={(isOn) => setDeleted(isOn ? "1" : "")}>
+        Show deleted subjects
+      </Check>
+    </>
+  );
   const none = (
     <Empty icon="schemas" title="No schemas">
       A producer with a codec from <code>ottla/schemas</code> registers its schema before its first record. To
@@ -64,7 +75,7 @@ function Subjects({ subjects }: { subjects: readonly SubjectRow[] }): ReactNode 
     </Empty>
   );
   return (
-    <Card isFlush actions={hasAny && <Filter label="Filter subjects" value={filter} onChange={setFilter} />}>
+    <Card isFlush actions={controls}>
       <Table
         label="Subjects"
         columns={columns}

@@ -5,6 +5,7 @@ import type { SchemaVersion } from "../../server/schemas/registering.ts";
 import type { Subject } from "../../server/schemas/routes.ts";
 import { api } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
+import { useDialog } from "../ui/action.tsx";
 import { Command } from "../ui/command.tsx";
 import { Button, CopyButton, Field, Select } from "../ui/controls.tsx";
 import { Badge, Card, Facts, Page } from "../ui/layout.tsx";
@@ -12,37 +13,67 @@ import { TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
 import { navigate, setParameters, useParameter } from "../ui/view.ts";
 import { changesIn, placeLinks, SchemaLines, typeNames, useDiff } from "./schema-text.tsx";
+import { ChangeCompatibility, DeleteSchemas } from "./subject-dialogs.tsx";
+
+const opener = { changes: true, "aria-haspopup": "dialog" } as const;
 
 export function SubjectPage(): ReactNode {
   const [name] = useParameter("name");
-  const subject = usePolled(["subject", name], () => api.schemas.subject.$get({ query: { name } }));
-  const add = subject.data && (
-    <Button icon="plus" onClick={() => navigate("new-schema", { name })}>
-      New version
-    </Button>
+  const query = { name, deleted: "true" };
+  const polled = usePolled(["subject", query], () => api.schemas.subject.$get({ query }));
+  const [dialog, open] = useDialog();
+  const subject = polled.error === null ? polled.data?.data : undefined;
+  const isDeleted = subject?.versions.length === 0;
+  const actions = subject && (
+    <>
+      {!isDeleted && (
+        <Button icon="plus" onClick={() => navigate("new-schema", { name })}>
+          New version
+        </Button>
+      )}
+      <Button {...opener} icon="edit" onClick={() => open(<ChangeCompatibility {...{ name, subject }} />)}>
+        Change compatibility
+      </Button>
+      <Button {...opener} icon="trash" onClick={() => open(<DeleteSchemas {...{ name, subject }} />)}>
+        {isDeleted ? "Delete subject permanently" : "Delete subject"}
+      </Button>
+    </>
   );
+  const status = isDeleted && <Badge tone="warning">Deleted</Badge>;
   return (
-    <Page title={name} parent={{ page: "schemas", title: "Schemas" }} actions={add}>
-      <Loaded from={subject}>{(data) => <Versions name={name} subject={data} />}</Loaded>
+    <Page title={name} parent={{ page: "schemas", title: "Schemas" }} {...{ status, actions }}>
+      <Loaded from={polled}>{(data) => <Versions name={name} subject={data} open={open} />}</Loaded>
+      {dialog}
     </Page>
   );
 }
 
 function useVersion(name: string, version: string) {
-  return usePolled(["schema", name, version], () => api.schemas.version.$get({ query: { name, version } }), {
+  const query = { name, version, deleted: "true" };
+  return usePolled(["schema", query], () => api.schemas.version.$get({ query }), {
     everyMs: 10_000,
     isEnabled: version !== "none",
   });
 }
 
-function Versions({ name, subject }: { name: string; subject: Subject }): ReactNode {
-  const { versions } = subject;
-  const [version] = useParameter("version", String(versions.at(-1)));
+interface VersionsProps {
+  readonly name: string;
+  readonly subject: Subject;
+  readonly open: (dialog: ReactNode) => void;
+}
+
+function Versions({ name, subject, open }: VersionsProps): ReactNode {
+  const { versions, deleted } = subject;
+  const [version] = useParameter("version", String(subject.latest.version));
   const previous = versions.findLast((one) => one < Number(version));
   const [other, setOther] = useParameter("compare", String(previous ?? "none"));
   const shown = useVersion(name, version);
   const compared = useVersion(name, other);
-  const options = Object.fromEntries(versions.map((one) => [String(one), `Version ${one}`]));
+  // An object lists keys that are whole numbers in ascending order.
+  const options = Object.fromEntries([
+    ...versions.map((one) => [one, `Version ${one}`] as const),
+    ...deleted.map((one) => [one, `Version ${one} (deleted)`] as const),
+  ]);
   return (
     <>
       <Card>
@@ -62,10 +93,10 @@ function Versions({ name, subject }: { name: string; subject: Subject }): ReactN
       <Loaded from={shown}>
         {(schema) =>
           other === "none" ? (
-            <Schema subject={subject} schema={schema} before={null} />
+            <Schema {...{ name, subject, open, schema }} before={null} />
           ) : (
             <Loaded from={compared}>
-              {(before) => <Schema subject={subject} schema={schema} before={before} />}
+              {(before) => <Schema {...{ name, subject, open, schema, before }} />}
             </Loaded>
           )
         }
@@ -74,13 +105,12 @@ function Versions({ name, subject }: { name: string; subject: Subject }): ReactN
   );
 }
 
-interface SchemaProps {
-  readonly subject: Subject;
+interface SchemaProps extends VersionsProps {
   readonly schema: SchemaVersion;
   readonly before: SchemaVersion | null;
 }
 
-function Schema({ subject, schema, before }: SchemaProps): ReactNode {
+function Schema({ name, subject, open, schema, before }: SchemaProps): ReactNode {
   const lines = useDiff(before, schema);
   // A reference that names no context is in that of the schema.
   const context = /^:\.[^:]*:/.exec(schema.subject)?.[0] ?? "";
@@ -92,11 +122,22 @@ function Schema({ subject, schema, before }: SchemaProps): ReactNode {
   const referrers = usePolled(["referrers", query], () => api.schemas.referrers.$get({ query }), {
     everyMs: 30_000,
   }).data;
+  const isDeleted = subject.deleted.includes(schema.version);
+  const flags = isDeleted ? ["--deleted", ...subject.flags] : subject.flags;
+  const remove = (): void => open(<DeleteSchemas {...{ name, subject }} only={schema} />);
+  const actions = (
+    <>
+      <CopyButton text={schema.text} label="Copy the schema" />
+      <Button {...opener} isSmall icon="trash" onClick={remove}>
+        {isDeleted ? "Delete version permanently" : "Delete version"}
+      </Button>
+    </>
+  );
   return (
     <Card
-      title={`Version ${schema.version}`}
+      title={`Version ${schema.version}${isDeleted ? " (deleted)" : ""}`}
       note={before && `${changesIn(lines)} compared with version ${before.version}`}
-      actions={<CopyButton text={schema.text} label="Copy the schema" />}
+      actions={actions}
     >
       <div className="stack">
         <Facts
@@ -110,7 +151,7 @@ function Schema({ subject, schema, before }: SchemaProps): ReactNode {
           }}
         />
         <SchemaLines lines={lines} />
-        <Command command={showSchema(schema.subject, schema.version, subject.flags)} />
+        <Command command={showSchema(schema.subject, schema.version, flags)} />
       </div>
     </Card>
   );

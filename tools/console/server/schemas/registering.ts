@@ -43,7 +43,7 @@ export async function compatibilityOf(registry: RegistryClient, subject: string)
   return config?.compatibility ?? "BACKWARD";
 }
 
-function ifMissing<T>(instead: T): (error: unknown) => T {
+export function ifMissing<T>(instead: T): (error: unknown) => T {
   return (error) => {
     if (error instanceof RegistryError && [40401, 40402].includes(error.errorCode)) return instead;
     throw error;

@@ -3,12 +3,21 @@ import { Hono } from "hono";
 import { hasClientCode, RegistryError } from "../../../../client/core.ts";
 import type { RegistryClient } from "../../../../client/shells.ts";
 import type { SchemaType } from "../../../../proto/schemas/types.ts";
+import { compatibilityLevels } from "../../../../registry/core/compatibility.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
-import { body, digits, list, nullable, object, oneOf, optional, query, text, whole } from "../input.ts";
+import { body, digits, flag, list, nullable, object, oneOf, optional, query, text, whole } from "../input.ts";
 import { ProblemError, type ProblemKind, problemOf } from "../problem.ts";
 import { type Reading, Source, Sources } from "../source.ts";
-import { checkDraft, compatibilityOf, registerDraft, type SchemaContent, versionOf } from "./registering.ts";
+import { configOf, deleteAsShown, setCompatibility, type VersionId } from "./changing.ts";
+import {
+  checkDraft,
+  compatibilityOf,
+  ifMissing,
+  registerDraft,
+  type SchemaContent,
+  versionOf,
+} from "./registering.ts";
 import { topicOf } from "./subject-topic.ts";
 
 export interface Place {
@@ -21,10 +30,16 @@ export interface SubjectRow extends Place {
   readonly type: SchemaType;
   /** The topic that it is named after, if that exists. */
   readonly topic: string | null;
+  /** All its versions are soft-deleted. */
+  readonly isDeleted: boolean;
 }
 
 export interface Subject {
   readonly versions: readonly number[];
+  /** The soft-deleted versions, if they were asked for. */
+  readonly deleted: readonly number[];
+  /** A deleted one only if there is no other. */
+  readonly latest: VersionId;
   readonly compatibility: string;
   readonly topic: string | null;
   /** The `ottla` flags that reach this registry, besides the cluster's. */
@@ -48,7 +63,17 @@ const draft = {
   text: text(8 * 1024 * 1024),
   references: list(object({ name: text(), subject: text(), version: whole(-1, numberMax) }), 1_000),
 };
-const after = nullable(object({ version: whole(1), id: whole() }));
+const versionId = object({ version: whole(1), id: whole() });
+const after = nullable(versionId);
+const deletion = {
+  subject: text(),
+  version: optional(whole(1, numberMax)),
+  permanent: flag,
+  newest: versionId,
+};
+const levelChange = { subject: text(), level: nullable(oneOf(compatibilityLevels)) };
+/** Includes what is soft-deleted. */
+const deleted = optional(oneOf(["true"]));
 
 const current = <T>(data: T): Reading<T> => ({ data, ageMs: 0, problem: null });
 
@@ -57,35 +82,39 @@ export function schemasRoutes(context: ConsoleContext) {
   const registry = context.newRegistryClient();
   const flagsOf = async (): Promise<string[]> =>
     connection.schemaRegistry ? ["--schema-registry", (await registry.urls()).join()] : [];
-  const all = new Source(async (): Promise<SubjectRow[]> => {
-    const latest = await registry.schemas({ latestOnly: true }).catch(explain);
-    const linked = await topicFinder(context);
-    return latest.map((one) => {
-      const { subject, version, id, type } = one;
-      return { subject, version, id, type, topic: linked(one) };
+  const listOf = (withDeleted: boolean) =>
+    new Source(() => subjectRows(context, registry, withDeleted).catch(explain), listFreshMs);
+  const subjectsBy = (withDeleted: boolean) =>
+    new Sources(async (name): Promise<Subject> => {
+      const subject = await subjectOf(context, registry, name, withDeleted).catch(explain);
+      return { ...subject, flags: await flagsOf() };
     });
-  }, listFreshMs);
-  const subjects = new Sources(async (name): Promise<Subject> => {
-    const [versions, compatibility, latest, linked] = await Promise.all([
-      registry.versions(name),
-      compatibilityOf(registry, name),
-      registry.version(name),
-      topicFinder(context),
-    ]).catch(explain);
-    return { versions, compatibility, topic: linked(latest), flags: await flagsOf() };
-  });
+  const live = { list: listOf(false), subjects: subjectsBy(false) };
+  const all = { list: listOf(true), subjects: subjectsBy(true) };
   const ofTopics = new Sources((name) => subjectsOf(registry, name), listFreshMs);
+  /** A change that failed may still have been made. */
+  const change = <T>(made: Promise<T>): Promise<T> =>
+    made.catch(explain).finally(() => {
+      for (const source of [live.list, live.subjects, all.list, all.subjects, ofTopics]) source.outdate();
+    });
   return new Hono()
-    .get("/schemas/list", async (c) => c.json(await all.read()))
-    .get("/schemas/subject", query({ name: text() }), async (c) =>
-      c.json(await subjects.read(c.req.valid("query").name)),
+    .get("/schemas/list", query({ deleted }), async (c) =>
+      c.json(await (c.req.valid("query").deleted ? all : live).list.read()),
+    )
+    .get("/schemas/subject", query({ name: text(), deleted }), async (c) => {
+      const given = c.req.valid("query");
+      return c.json(await (given.deleted ? all : live).subjects.read(given.name));
+    })
+    .get("/schemas/config", query({ name: text() }), async (c) =>
+      c.json(await configOf(registry, c.req.valid("query").name).catch(explain)),
     )
     .get("/schemas/of-topic", query({ name: text() }), async (c) =>
       c.json(await ofTopics.read(c.req.valid("query").name)),
     )
-    .get("/schemas/version", query({ name: text(), version: optional(digits(1)) }), async (c) => {
+    .get("/schemas/version", query({ name: text(), version: optional(digits(1)), deleted }), async (c) => {
       const given = c.req.valid("query");
-      return c.json(current(versionOf(await registry.version(given.name, given.version).catch(explain))));
+      const found = registry.version(given.name, given.version, { deleted: given.deleted !== undefined });
+      return c.json(current(versionOf(await found.catch(explain))));
     })
     .get("/schemas/referrers", query({ name: text(), version: digits(1) }), async (c) => {
       const given = c.req.valid("query");
@@ -106,12 +135,49 @@ export function schemasRoutes(context: ConsoleContext) {
     .post("/schemas/register", body({ ...draft, after }), async (c) => {
       const { after, ...given } = c.req.valid("json");
       const options = { after, checksVersion: !connection.schemaRegistry };
-      try {
-        return c.json(await registerDraft(registry, given, options).catch(explain));
-      } finally {
-        for (const source of [all, subjects, ofTopics]) source.outdate();
-      }
+      return c.json(await change(registerDraft(registry, given, options)));
+    })
+    .post("/schemas/delete", body(deletion), async (c) => {
+      const { newest, ...given } = c.req.valid("json");
+      return c.json({ versions: await change(deleteAsShown(registry, given, newest)) });
+    })
+    .post("/schemas/compatibility", body(levelChange), async (c) => {
+      const { subject, level } = c.req.valid("json");
+      return c.json({ compatibility: await change(setCompatibility(context, registry, subject, level)) });
     });
+}
+
+async function subjectRows(
+  context: ConsoleContext,
+  registry: RegistryClient,
+  withDeleted: boolean,
+): Promise<SubjectRow[]> {
+  const live = await registry.schemas({ latestOnly: true });
+  const names = new Set(live.map(({ subject }) => subject));
+  const all = withDeleted ? await registry.schemas({ latestOnly: true, deleted: true }) : [];
+  const linked = await topicFinder(context);
+  return [...live, ...all.filter(({ subject }) => !names.has(subject))].map((one) => {
+    const { subject, version, id, type } = one;
+    return { subject, version, id, type, topic: linked(one), isDeleted: !names.has(subject) };
+  });
+}
+
+async function subjectOf(
+  context: ConsoleContext,
+  registry: RegistryClient,
+  name: string,
+  withDeleted: boolean,
+): Promise<Omit<Subject, "flags">> {
+  const [all, compatibility, linked] = await Promise.all([
+    registry.versions(name, { deleted: withDeleted }),
+    compatibilityOf(registry, name),
+    topicFinder(context),
+  ]);
+  const versions = withDeleted ? await registry.versions(name).catch(ifMissing<number[]>([])) : all;
+  const deleted = [...new Set(all).difference(new Set(versions))];
+  const latest = await registry.version(name, versions.at(-1) ?? all.at(-1), { deleted: true });
+  const { version, id } = latest;
+  return { versions, deleted, latest: { version, id }, compatibility, topic: linked(latest) };
 }
 
 /** A registry can be up while the brokers are down. Subjects then have no links. */
