@@ -78,6 +78,16 @@ test("no change reaches a newer topic of the same name", async () => {
   await expect
     .poll(async () => (await api.topics.one.$get({ query: { name: "orders" } })).status, pollOptions)
     .toBe(404);
+
+  const create = async (name: string) => ({ name, topicId: (await cluster.createTopic(name)).topicId });
+  await create("orders");
+  const topics = [await create("a"), old, { ...old, name: "absent" }, await create("b")];
+  const removeAll = async () => (await api.topics["delete-several"].$post({ json: { topics } })).json();
+  expect((await removeAll()).failures).toMatchObject([
+    { name: "orders", kind: "conflict" },
+    { name: "absent", kind: "missing" },
+  ]);
+  await expect.poll(() => admin.listTopics(), pollOptions).toMatchObject([{ name: "orders" }]);
 });
 
 test("the topics of the canary and of a registry are listed as internal", async () => {

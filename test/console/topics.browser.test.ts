@@ -58,6 +58,39 @@ async function showLongNamesAndLargeNumbers(tab: ConsoleTab, cluster: Cluster): 
   await tab.page.unrouteAll({ behavior: "ignoreErrors" });
 }
 
+/** Needs the topics t100 to t179. */
+async function deleteSeveral(tab: ConsoleTab, cluster: Cluster): Promise<void> {
+  const { page } = tab;
+  const { press, see, confirm, inspect } = driver(tab);
+  const admin = cluster.admin();
+  const dialog = page.getByRole("dialog");
+  const named = () => dialog.locator("tbody td:first-child").allTextContents();
+  await page.getByLabel("Select t179").press("Space");
+  await page.getByLabel("Filter topics").fill("t10");
+  await page.getByLabel("Select all").press("Space");
+  await page.getByLabel("Select t100").press("Space");
+  await tab.checkLayout("topics-selected");
+  await press("Delete 9 topics");
+  expect(await named()).toEqual(Array.from({ length: 9 }, (_, at) => `t${101 + at}`));
+  expect(await dialog.locator(".facts").textContent()).toContain(cluster.bootstrap);
+  expect(await dialog.getByRole("button", { name: "Delete" }).isDisabled()).toBe(true);
+  await dialog.getByLabel("to confirm").fill("delete 9 topics");
+  await inspect("topics-delete-several");
+  await admin.deleteTopics(["t103"]);
+  await cluster.createTopic("t103", { partitions: 1 });
+  await dialog.getByLabel("to confirm").press("Enter");
+  await see(/Deleted 8 of 9 topics.*\st103: Topic t103 has been deleted and created again/);
+  expect(await named()).toEqual(["t103"]);
+  await tab.checkLayout("topics-delete-failed");
+  await press("Cancel");
+  await expect.poll(() => page.locator("tbody td:nth-child(2)").allTextContents()).toEqual(["t100", "t103"]);
+  await page.getByLabel("Select t100").check();
+  await press("Delete 1 topic");
+  await dialog.getByLabel("to confirm").fill("delete 1 topic");
+  await confirm("Delete");
+  await expect.poll(async () => (await admin.listTopics()).length, pollOptions).toBe(71);
+}
+
 test("a topic is created, configured, cut and deleted", options, async () => {
   await using cluster = await Cluster.start({ brokers: 1 });
   await using shown = await testConsole({ connection: cluster.connection, pages: await builtPages() });
@@ -122,7 +155,7 @@ test("a topic is created, configured, cut and deleted", options, async () => {
   await cluster.producer().send({ topic: "t179", value: "v" });
   for (const name of many)
     await cluster.admin().alterGroupOffsets(name, [{ topic: name, partition: 0, offset: 0 }]);
-  const firstName = () => page.locator("tbody td").first().textContent();
+  const firstName = () => page.locator("tbody a").first().textContent();
   for (const [view, title] of [
     ["groups", "Lag"],
     ["topics", "Size"],
@@ -134,9 +167,10 @@ test("a topic is created, configured, cut and deleted", options, async () => {
   for (const width of windowWidths) {
     await page.setViewportSize({ width, height: 800 });
     await expect
-      .poll(async () => (await page.locator("th").first().boundingBox())!.width)
+      .poll(async () => (await page.getByRole("columnheader", { name: "Topic" }).boundingBox())!.width)
       .toBeGreaterThan(160);
   }
+  await deleteSeveral(tab, cluster);
   await showLongNamesAndLargeNumbers(tab, cluster);
 });
 

@@ -1,10 +1,11 @@
-// The dialogs that create and delete a topic and add partitions. Each keeps the topic as it was when
+// The dialogs that create and delete topics and add partitions. Each keeps the topic as it was when
 // the dialog opened, so a newer topic of the same name is never the one that changes.
 import { type ReactNode, useState } from "react";
 import { addPartitionsCommand, createTopicCommand, deleteTopicCommand } from "../../commands/topics.ts";
 import type { TopicFigures, TopicRow } from "../../server/topics/topic-state.ts";
-import { api } from "../api/client.ts";
+import { ApiError, api, json as jsonOf } from "../api/client.ts";
 import { usePolled } from "../api/polling.ts";
+import { useSession } from "../api/session.ts";
 import { ActionDialog } from "../ui/action.tsx";
 import { bytes, count, counted } from "../ui/amounts.ts";
 import { Field, Input } from "../ui/controls.tsx";
@@ -12,6 +13,7 @@ import { Facts, Notice } from "../ui/layout.tsx";
 import { Text } from "../ui/text.tsx";
 import { navigate } from "../ui/view.ts";
 import { OwnerWarning } from "./cells.tsx";
+import { Preview } from "./preview.tsx";
 
 /** An action can finish after the user has moved on, and should not pull them back. */
 export async function thenGo(action: Promise<unknown>, ...view: Parameters<typeof navigate>): Promise<void> {
@@ -102,6 +104,53 @@ export function DeleteTopic({ topic, logs }: { topic: TopicRow; logs: TopicFigur
       {topic.owner && <OwnerWarning owner={topic.owner} />}
       <Facts facts={facts} />
       <Field label="Type the topic's name to confirm">
+        <Input value={typed} onChange={setTyped} />
+      </Field>
+    </ActionDialog>
+  );
+}
+
+const deletedMax = 1_000;
+
+/** After a partial failure, it lists the topics that are left. */
+export function DeleteTopics({ selected }: { selected: readonly TopicRow[] }): ReactNode {
+  const [topics, setTopics] = useState(selected);
+  const [typed, setTyped] = useState("");
+  const amount = counted(topics.length, "topic");
+  const run = async (): Promise<string> => {
+    const json = { topics: topics.map(({ name, topicId }) => ({ name, topicId })) };
+    const { failures } = await jsonOf(api.topics["delete-several"].$post({ json }));
+    if (failures.length === 0) return `Deleted ${amount}.`;
+    setTopics(topics.filter(({ name }) => failures.some((one) => one.name === name)));
+    setTyped("");
+    const lines = [
+      `Deleted ${count(topics.length - failures.length)} of ${amount}. These failed:`,
+      ...failures.map(({ name, message }) => `${name}: ${message}`),
+    ];
+    const isUnknown = failures.some(({ kind }) => kind === "unavailable");
+    throw new ApiError({ kind: isUnknown ? "unavailable" : "invalid", message: lines.join("\n") });
+  };
+  const isTooMany = topics.length > deletedMax;
+  return (
+    <ActionDialog
+      title={`Delete ${amount}?`}
+      verb="Delete"
+      isDestructive
+      isReady={typed === `delete ${amount}` && !isTooMany}
+      command={topics.map(({ name, topicId }) => deleteTopicCommand(name, topicId))}
+      run={run}
+    >
+      <p>
+        This permanently deletes the topics below, their records and the offsets that groups have committed in
+        them.
+      </p>
+      <Facts facts={{ Cluster: <Text>{useSession().bootstrap}</Text> }} />
+      <Preview
+        titles={["Topic", "Partitions"]}
+        rows={topics.map(({ name, partitions }) => [name, count(partitions)])}
+      />
+      {isTooMany && <Notice tone="warning">Select at most {counted(deletedMax, "topic")} at a time.</Notice>}
+      <Field label={`Type "delete ${amount}" to confirm`}>
         <Input value={typed} onChange={setTyped} />
       </Field>
     </ActionDialog>

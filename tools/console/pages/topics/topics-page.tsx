@@ -6,9 +6,9 @@ import { api } from "../api/client.ts";
 import { useHealth, usePolled } from "../api/polling.ts";
 import { DueLag, dueLag, Several } from "../groups/cells.tsx";
 import { SampleTraffic } from "../samples/sample-traffic.tsx";
-import { DialogButton } from "../ui/action.tsx";
-import { bytes, count, rate } from "../ui/amounts.ts";
-import { Check, Filter } from "../ui/controls.tsx";
+import { DialogButton, useDialog } from "../ui/action.tsx";
+import { bytes, count, counted, rate } from "../ui/amounts.ts";
+import { Button, Check, Filter } from "../ui/controls.tsx";
 import { Card, Empty, Figure, Figures, Page } from "../ui/layout.tsx";
 import { GroupLink, TopicLink } from "../ui/links.tsx";
 import { Loaded } from "../ui/loaded.tsx";
@@ -16,8 +16,9 @@ import { type Column, numberColumn, Table } from "../ui/table.tsx";
 import { Text } from "../ui/text.tsx";
 import { href, useParameter } from "../ui/view.ts";
 import { Health, Owner } from "./cells.tsx";
+import { useSelection } from "./selection.tsx";
 import { useFigures, useShown } from "./shown.ts";
-import { CreateTopic } from "./topic-dialogs.tsx";
+import { CreateTopic, DeleteTopics } from "./topic-dialogs.tsx";
 
 export function TopicsPage(): ReactNode {
   const topics = usePolled(["topics"], () => api.topics.list.$get());
@@ -56,6 +57,8 @@ function TopicList({ all, isCurrent }: { all: readonly TopicRow[]; isCurrent: bo
   const [sortedBy, setSortedBy] = useState("");
   const columns = useColumns(shown, sortedBy, isCurrent);
   if (internal !== "") columns.splice(1, 0, ownerColumn);
+  const [selected, selectColumn] = useSelection(rows);
+  const [dialog, open] = useDialog();
   const total = (field: "partitions" | "offline" | "underReplicated"): number =>
     listed.reduce((sum, topic) => sum + topic[field], 0);
   const offline = total("offline");
@@ -66,6 +69,15 @@ function TopicList({ all, isCurrent }: { all: readonly TopicRow[]; isCurrent: bo
       <Check value={internal !== ""} onChange={(isOn) => setInternal(isOn ? "1" : "")}>
         Show internal topics
       </Check>
+      <Button
+        changes
+        icon="trash"
+        aria-haspopup="dialog"
+        disabled={selected.length === 0}
+        onClick={() => open(<DeleteTopics selected={selected} />)}
+      >
+        Delete {selected.length === 0 ? "selected" : counted(selected.length, "topic")}
+      </Button>
     </>
   );
   const empty =
@@ -93,7 +105,7 @@ function TopicList({ all, isCurrent }: { all: readonly TopicRow[]; isCurrent: bo
       <Card isFlush actions={controls}>
         <Table
           label="Topics"
-          columns={columns}
+          columns={[...selectColumn, ...columns]}
           rows={rows}
           keyOf={({ name }) => name}
           empty={empty}
@@ -101,6 +113,7 @@ function TopicList({ all, isCurrent }: { all: readonly TopicRow[]; isCurrent: bo
           onShown={(some) => setShown(some.map(({ name }) => name))}
         />
       </Card>
+      {dialog}
     </>
   );
 }

@@ -21,6 +21,8 @@ import { Text } from "./text.tsx";
 export interface Column<Row> extends ColumnSize {
   readonly title: string;
   readonly cell: (row: Row) => ReactNode;
+  /** A control to show in place of the title. */
+  readonly heading?: ReactNode;
   /** Aligns it to the right. */
   readonly isNumber?: boolean;
   /** Lets the text wrap instead of cutting it off. */
@@ -233,7 +235,7 @@ function Heading<Row>({ column, order, onOrder }: HeadingProps<Row>): ReactNode 
           {title}
         </button>
       ) : (
-        <span className={isActions ? "unseen" : undefined}>{title}</span>
+        (column.heading ?? <span className={isActions ? "unseen" : undefined}>{title}</span>)
       )}
     </th>
   );

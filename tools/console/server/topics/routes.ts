@@ -5,7 +5,7 @@ import { ClusterState } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
 import { GroupState } from "../groups/group-state.ts";
 import { body, digits, list, nullable, object, oneOf, optional, query, text, whole } from "../input.ts";
-import { ProblemError, problemOf } from "../problem.ts";
+import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import { keyOf, shownMax, topicName } from "./names.ts";
 import { TopicOwners } from "./owners.ts";
 import { SharedClients } from "./shared-clients.ts";
@@ -15,6 +15,7 @@ const int32Max = 2 ** 31 - 1;
 const named = { name: topicName };
 /** The id makes sure that a change does not reach a newer topic of the same name. */
 const shown = { name: topicName, topicId: text(64) };
+const several = { topics: list(object(shown), 1_000) };
 const subject = { type: oneOf(["topic", "broker"]), name: text(249) };
 const newTopic = {
   name: topicName,
@@ -30,6 +31,11 @@ const deletion = {
 /** A null value reverts the setting. */
 const settingChange = { ...subject, topicId: optional(text(64)), setting: text(), value: nullable(text()) };
 
+interface ShownTopic {
+  readonly name: string;
+  readonly topicId: string;
+}
+
 function subjectOf({ type, name }: { type: "topic" | "broker"; name: string }): ConfigSubject {
   return type === "topic"
     ? { type, name: topicName(name, "name") }
@@ -43,6 +49,33 @@ async function refuseReplaced(admin: Admin, name: string, topicId: string): Prom
     "conflict",
     `Topic ${name} has been deleted and created again. Nothing was changed.`,
   );
+}
+
+async function deleteTopic(admin: Admin, { name, topicId }: ShownTopic): Promise<void> {
+  await refuseReplaced(admin, name, topicId);
+  await admin.deleteTopicById(topicId);
+}
+
+/**
+ * Returns the failures. It deletes one at a time, because queued requests would time out, and stops if the
+ * cluster does not respond, because each further topic would wait as long.
+ */
+async function deleteTopics(
+  admin: Admin,
+  topics: readonly ShownTopic[],
+): Promise<(Problem & { name: string })[]> {
+  const failures: (Problem & { name: string })[] = [];
+  for (const topic of topics) {
+    const { name } = topic;
+    if (failures.at(-1)?.kind === "unavailable")
+      failures.push({
+        name,
+        kind: "unavailable",
+        message: "Not tried, because the cluster did not respond.",
+      });
+    else await deleteTopic(admin, topic).catch((error) => failures.push({ name, ...problemOf(error) }));
+  }
+  return failures;
 }
 
 async function deleteRecords(
@@ -67,11 +100,12 @@ export function topicsRoutes(context: ConsoleContext) {
   const state = context.shared(TopicState);
   const owners = context.shared(TopicOwners);
   const { changer } = context.shared(SharedClients);
+  const outdate = (): void => {
+    for (const one of [topics, state, context.shared(GroupState)]) one.outdate();
+  };
   /** A change that failed may still have been made. */
   const change = async (run: () => Promise<unknown>): Promise<object> => {
-    await run().finally(() => {
-      for (const one of [topics, state, context.shared(GroupState)]) one.outdate();
-    });
+    await run().finally(outdate);
     return {};
   };
   /** The change is made at this point; a broker that is slow to learn of it is not a failure. */
@@ -98,11 +132,12 @@ export function topicsRoutes(context: ConsoleContext) {
       const topic = { name, partitions, replicationFactor, configs };
       return c.json(await change(() => changer.createTopics([topic]).then(() => settle(name))));
     })
-    .post("/topics/delete", body(shown), async (c) => {
-      const { name, topicId } = c.req.valid("json");
-      await refuseReplaced(changer, name, topicId);
-      return c.json(await change(() => changer.deleteTopicById(topicId)));
-    })
+    .post("/topics/delete", body(shown), async (c) =>
+      c.json(await change(() => deleteTopic(changer, c.req.valid("json")))),
+    )
+    .post("/topics/delete-several", body(several), async (c) =>
+      c.json({ failures: await deleteTopics(changer, c.req.valid("json").topics).finally(outdate) }),
+    )
     .post("/topics/add-partitions", body(growth), async (c) => {
       const { name: topic, topicId, partitions } = c.req.valid("json");
       await refuseReplaced(changer, topic, topicId);
