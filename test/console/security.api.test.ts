@@ -144,6 +144,44 @@ describe("who may use it", { timeout: 60_000 }, () => {
     const search = await send(at(restricted), post("/api/read/records/search"), {}, { topic: "hidden" });
     expect(search.body).toContain('"denied"');
   });
+
+  it("changes only the subjects and topics that its login may, and is audited as that login", async () => {
+    const admin = cluster.admin();
+    await admin.createAcls(allow("User:owner", ["DELETE", "ALTER_CONFIGS"], parseResource("topic:mine")));
+    const connection = await cluster.addUser("owner", { roles: ["consumer:theirs,group=theirs"] });
+    await using own = await testConsole({ connection });
+    const topics: { name: string; topicId: string }[] = [];
+    for (const [name, status] of [
+      ["theirs", 403],
+      ["mine", 200],
+    ] as const) {
+      topics.push({ name, topicId: (await cluster.createTopic(name, { partitions: 1 })).topicId });
+      const subject = `${name}-value`;
+      const draft = { subject, type: "AVRO" as const, text: '"int"', references: [], after: null };
+      const { id } = await (await served.api.schemas.register.$post({ json: draft })).json();
+      await served.api.schemas.compatibility.$post({ json: { subject, level: "FULL" } });
+      const { config, compatibility, delete: remove } = own.api.schemas;
+      expect((await config.$get({ query: { name: subject } })).status).toBe(200);
+      for (const level of ["NONE", null])
+        expect((await compatibility.$post({ json: { subject, level } })).status).toBe(status);
+      const newest = { version: 1, id };
+      for (const permanent of [false, true])
+        expect((await remove.$post({ json: { subject, permanent, newest } })).status).toBe(status);
+    }
+    const { failures } = await (await own.api.topics["delete-several"].$post({ json: { topics } })).json();
+    expect(failures).toMatchObject([{ name: "theirs", kind: "denied" }]);
+    const audited = () =>
+      cluster.log.flatMap(({ fields }) => (fields.principal === "User:owner" && fields.what) || []);
+    await expect
+      .poll(audited)
+      .toEqual([
+        "PUT /config/mine-value",
+        "DELETE /config/mine-value",
+        "DELETE /subjects/mine-value",
+        "DELETE /subjects/mine-value?permanent=true",
+        expect.stringContaining("mine"),
+      ]);
+  });
 });
 
 describe("requests from other sites", { timeout: 60_000 }, () => {
