@@ -35,6 +35,8 @@ export interface Host {
    * nodes share a thread.
    */
   usage?(): { cpuMs: number; diskBytes: number };
+  /** The total time in which this thread's event loop had work, rather than waiting for some. */
+  busyMs?(): number;
 }
 
 export interface Env {

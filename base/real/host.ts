@@ -30,6 +30,7 @@ export function realHost(beforeExit: (reason: string) => void): Host {
     },
     during,
     usage,
+    busyMs: () => performance.eventLoopUtilization().active,
   };
 }
 

@@ -121,8 +121,8 @@ export class LogDirectory implements ParentDirectory {
     { lock, identity }: LockedDirectory,
     offsets: OffsetCheckpoints,
   ) {
-    const { env, path, memory = new MemoryBudget() } = options;
-    const { log, metrics, clock, disk } = env;
+    const { env, path, memory = new MemoryBudget(), reserveBytes = 0 } = options;
+    const { log, metrics, clock, disk, host } = env;
     const nowMs = (): number => clock.monotonicMs();
     const onDiskFailed = (error: DiskError): void => void this.failed(error);
     const onSyncFailed = (error: unknown): void => this.fail(`fsync failed: ${messageOf(error)}`);
@@ -136,13 +136,9 @@ export class LogDirectory implements ParentDirectory {
       metrics,
       nowMs,
       onFailed: (reason) => this.#stopUse(reason, options.onFailed),
-      halt: (reason) => env.host.halt(reason),
+      halt: (reason) => host.halt(reason),
     });
-    this.room = new DiskRoom({
-      freeBytes: () => freeBytes(disk, path),
-      nowMs,
-      reserveBytes: options.reserveBytes ?? 0,
-    });
+    this.room = new DiskRoom({ freeBytes: () => freeBytes(disk, path), nowMs, reserveBytes });
     this.backlog = new DiskBacklog<Syncable>({
       requestSync: (one) => this.rounds.requestInBackground(one),
       onSyncOfAll: () => this.journal.rotate(),
@@ -161,6 +157,7 @@ export class LogDirectory implements ParentDirectory {
       log,
       path,
       onFailed: onSyncFailed,
+      busyMs: () => host.busyMs?.() ?? 0,
       onRound: (round) => {
         roundMs.observe(round.ms);
         this.backlog.roundEnded(round);

@@ -48,13 +48,13 @@ class Logs {
   }
 
   /** A round that syncs everything. */
-  round(ms: number): void {
+  round(ms: number, busyMs = 0): void {
     const sizes = [...this.#unsynced.values()];
     const bytes = sizes.reduce((sum, size) => sum + size, 0);
     for (const [log, bytes] of this.#unsynced) this.backlog.settled(log, bytes, true);
     this.#unsynced.clear();
     this.asked.length = 0;
-    this.backlog.roundEnded({ ms, logs: sizes.length, bytes });
+    this.backlog.roundEnded({ ms, logs: sizes.length, bytes, busyMs });
   }
 }
 
@@ -142,6 +142,15 @@ describe("the backlog of a disk", () => {
       logs.round(500);
     }
     expect(logs.backlog.isSlow).toBe(true);
+  });
+
+  it("does not take rounds that waited for the broker's own thread for a slow disk", () => {
+    const logs = new Logs({ isNew: true });
+    for (let round = 0; round < 20; round++) {
+      logs.append(logs.make(), 10 * MiB);
+      logs.round(500, 400);
+    }
+    expect(logs.backlog.isSlow).toBe(false);
   });
 
   it("does not take a first round that waited for the CPU for a slow disk", () => {

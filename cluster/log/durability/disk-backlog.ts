@@ -86,6 +86,8 @@ export interface SyncRound {
   readonly ms: number;
   readonly logs: number;
   readonly bytes: number;
+  /** The part of `ms` in which the round may have waited for the broker's thread instead of the disk. */
+  readonly busyMs?: number;
 }
 
 interface BacklogTime {
@@ -111,7 +113,7 @@ export class DiskBacklog<Log> {
   #isUpdatePlanned = false;
   /** Bytes appended since the last request to sync all logs. */
   #gatheredBytes = 0;
-  /** Measurements of the last rounds. `plainMs` excludes the fixed cost of the syncs. */
+  /** Measurements of the last rounds. `plainMs` excludes the fixed cost of the syncs, or their wait for the thread. */
   #measured = { bytes: 0, ms: 0, plainMs: 0 };
   #measuredAtMs = 0;
   #lastRoundBytes = 0;
@@ -273,13 +275,15 @@ export class DiskBacklog<Log> {
     return this.nowMs() - this.#syncRequestedMs >= Math.max(intervalMs, leastMs);
   }
 
-  #measure({ bytes, ms, logs }: SyncRound): void {
+  #measure({ bytes, ms, logs, busyMs = 0 }: SyncRound): void {
     if (bytes < measuredBytesMin) return;
     const isStale = this.nowMs() - ms - this.#measuredAtMs >= staleAfterMs;
     const earlier = isStale ? 0 : Math.exp(-ms / measuredMs);
     this.#measuredAtMs = this.nowMs();
     this.#lastRoundBytes = bytes;
-    const plainMs = Math.max(1, ms / 10, ms - syncMs * logs);
+    // A busy thread must not look like a slow disk. Such a disk loses its journal, and syncing every log
+    // instead would keep the thread even busier.
+    const plainMs = Math.max(1, ms / 10, ms - Math.max(busyMs, syncMs * logs));
     this.#measured = {
       bytes: earlier * this.#measured.bytes + bytes,
       ms: earlier * this.#measured.ms + Math.max(1, ms),

@@ -112,7 +112,7 @@ it("syncs the next logs while others wait for a checkpoint", async () => {
   expect([written, ended]).toEqual([100, []]);
   checkpoint.resolve(3);
   await nextTurn();
-  expect(ended).toEqual([{ ms: 0, logs: 100, bytes: 300 }]);
+  expect(ended).toEqual([{ ms: 0, logs: 100, bytes: 300, busyMs: 0 }]);
 
   rounds.requestInBackground({
     syncNow: async (onWritten) => {

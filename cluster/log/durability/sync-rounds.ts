@@ -31,6 +31,8 @@ interface SyncRoundsOptions {
   readonly path: string;
   readonly onFailed: (error: unknown) => void;
   readonly onRound: (round: SyncRound) => void;
+  /** See `Host.busyMs`. */
+  readonly busyMs?: () => number;
 }
 
 export class SyncRounds {
@@ -156,11 +158,13 @@ class RoundQueue {
 
   #begin(): void {
     if (this.#running !== null || this.#hasFailed || this.#waiting.size === 0) return;
-    const { clock, onRound, onFailed } = this.#options;
+    const { clock, onRound, onFailed, busyMs = () => 0 } = this.#options;
     const logs = [...this.#waiting];
     this.#waiting.clear();
     for (const log of logs) this.#syncing.add(log);
     const beganMs = clock.monotonicMs();
+    // Further logs are begun by this thread as earlier ones end, so such a round also waits for the thread.
+    const busyBeforeMs = logs.length > syncsAtOnce ? busyMs() : null;
     this.slowSyncs.began(logs.length);
     const ended = (): number => {
       this.#running = null;
@@ -171,7 +175,8 @@ class RoundQueue {
     };
     this.#running = this.#round(logs).then(
       (bytes) => {
-        onRound({ ms: ended(), logs: logs.length, bytes });
+        const busy = busyBeforeMs !== null && { busyMs: busyMs() - busyBeforeMs };
+        onRound({ ms: ended(), logs: logs.length, bytes, ...busy });
         this.#begin();
       },
       (error) => {
