@@ -26,6 +26,7 @@ import {
   type WriteSettings,
 } from "./atomic-group.ts";
 import { BufferPool } from "./buffer-pool.ts";
+import { rejectWithCaller } from "./caller-stack.ts";
 import { encodeEarly } from "./early-record.ts";
 import { type FlushWindow, FlushWindows } from "./flush-windows.ts";
 import { RecordFieldCheck } from "./producer-arguments.ts";
@@ -225,9 +226,9 @@ export class ProducerClient implements AsyncDisposable {
     return new Promise<Delivery>((resolve, reject) => {
       const accepted = this.enqueue(record, (error, delivery) => {
         if (error === null) resolve(delivery!);
-        else reject(error);
+        else rejectWithCaller(error, resolve, reject);
       });
-      accepted?.catch(reject);
+      accepted?.catch((error) => rejectWithCaller(error, resolve, reject));
     });
   }
 
@@ -335,7 +336,9 @@ export class ProducerClient implements AsyncDisposable {
         if (onDelivered !== undefined) onDelivered(error, delivery);
         else if (error !== null) this.#windows.keepError(window, error);
       } finally {
-        this.#windows.countResult(window);
+        // A failed `send` rejects a microtask later, and `flush` must not overtake it.
+        if (error === null) this.#windows.countResult(window);
+        else void Promise.resolve(window).then((one) => this.#windows.countResult(one));
       }
     };
     this.#fields?.check(record);

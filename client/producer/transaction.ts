@@ -8,6 +8,7 @@ import { currentCall, type OffsetClaim, runOf } from "../run/current-call.ts";
 import { closedError } from "../timers.ts";
 import type { RawPart } from "../topics/codecs.ts";
 import { type BatchOptions, isCleanRefusal, type OnBatchDelivered } from "./atomic-group.ts";
+import { rejectWithCaller } from "./caller-stack.ts";
 import type { Delivery, OnAllDelivered, OnDelivered, ProducerRecord, TopicRecord } from "./record.ts";
 import type { TransactionSession } from "./transaction-session.ts";
 
@@ -103,15 +104,21 @@ export class Transaction {
   send<Key = RawPart, Value = RawPart>(record: ProducerRecord<Key, Value>): Promise<Delivery> {
     // The caller may never await this promise, so make sure that a late record does not go unnoticed.
     if (this.#state !== "open") return Promise.reject(this.#stateError("send"));
-    const sent = new Promise<Delivery>((resolve, reject) => {
+    const { promise: sent, resolve, reject } = Promise.withResolvers<Delivery>();
+    const fail = (error: unknown): void => {
+      // `commit` reports the error, too. Added any sooner, this handler would hide the caller from V8.
+      sent.catch(() => {});
+      reject(error);
+    };
+    try {
       const accepted = this.enqueue(record, (error, delivery) => {
         if (error === null) resolve(delivery!);
-        else reject(error);
+        else rejectWithCaller(error, resolve, fail);
       });
-      accepted?.catch(reject);
-    });
-    // `commit` reports the error, too.
-    sent.catch(() => {});
+      accepted?.catch((error) => rejectWithCaller(error, resolve, fail));
+    } catch (error) {
+      fail(error);
+    }
     return sent;
   }
 
