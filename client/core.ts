@@ -2,6 +2,14 @@
 // is public API: that is index.ts.
 
 export { timeOf } from "../base/times.ts";
+export {
+  type GroupFacts,
+  type LagRow,
+  lagRows,
+  type TotalLag,
+  topicsOf,
+  totalLag,
+} from "./admin/lag-rows.ts";
 export type { QuorumDescription } from "./admin/quorum.ts";
 export { totalDelivery } from "./admin/share-delivery.ts";
 export { nodeCount } from "./cluster/metadata-cache.ts";

@@ -183,9 +183,13 @@ export class AdminCalls {
   }
 
   /** Rejects like the function `listOffsets` in cluster/list-offsets.ts. */
-  listOffsets(queries: readonly OffsetQuery[], isCommittedOnly = false): Promise<OffsetResult[]> {
+  listOffsets(
+    queries: readonly OffsetQuery[],
+    isCommittedOnly = false,
+    skipsLeaderless = false,
+  ): Promise<OffsetResult[]> {
     const { apiTimeoutMs: timeoutMs, retryBackoffMs, retryBackoffMaxMs } = this.settings;
-    const options = { isCommittedOnly, timeoutMs, retryBackoffMs, retryBackoffMaxMs };
+    const options = { isCommittedOnly, skipsLeaderless, timeoutMs, retryBackoffMs, retryBackoffMaxMs };
     return listOffsets(this.#env, this.cluster, queries, options);
   }
 }

@@ -1,6 +1,5 @@
 // shell: admin calls about the committed offsets of groups: reading, setting and deleting them, and the lag,
 // which is the distance to the end of the log.
-import { lagOf } from "../../base/lag.ts";
 import { BrokerError, ErrorCode } from "../../proto/errors.ts";
 import { apis } from "../../proto/kafka/apis.ts";
 import type { OffsetFetchResponse } from "../../proto/kafka/generated/messages.ts";
@@ -12,7 +11,8 @@ import { sortPartitions, type TopicPartition, topicPartitionKey } from "../topic
 import type { AdminCalls } from "./admin-calls.ts";
 import { type CoordinatorRequest, checkId, onCoordinator, onCoordinators } from "./coordinator-requests.ts";
 import { type GroupDescription, type GroupMember, shareGroupsIn, tryDescribeGroups } from "./group-calls.ts";
-import { type ShareDelivery, type ShareGroupOffset, totalDelivery } from "./share-delivery.ts";
+import { type GroupFacts, type LogEnds, lagRows, topicsOf, totalLag } from "./lag-rows.ts";
+import { type ShareDelivery, totalDelivery } from "./share-delivery.ts";
 import { tryListShareOffsets } from "./share-offsets.ts";
 
 export interface GroupOffset extends TopicPartition {
@@ -61,6 +61,11 @@ export interface GroupLag {
   readonly group: GroupDescription | null;
   /** Total lag of all partitions whose lag is known. */
   readonly lag: number;
+  /**
+   * The partitions whose lag is unknown at present, such as those without a leader. It is absent if there are
+   * none; otherwise `lag` is only a lower bound.
+   */
+  readonly unavailable?: readonly TopicPartition[];
   /** Every partition of the topics that the group commits offsets for, subscribes to or is assigned. */
   readonly partitions: readonly PartitionLag[];
   /** Only for share groups: the totals of all partitions. */
@@ -230,10 +235,8 @@ function refusalIn(what: string, topics: readonly TopicResult[], requested: numb
   return new BrokerError(error.errorName, `${error.message}${rest}`);
 }
 
-interface GroupWithOffsets {
-  readonly groupId: string;
-  readonly group: GroupDescription | null;
-  readonly committed: readonly (GroupOffset | ShareGroupOffset)[];
+export interface DescribedGroupFacts extends GroupFacts {
+  readonly description: GroupDescription | Error;
 }
 
 interface LogBounds {
@@ -256,59 +259,74 @@ export async function groupLags(
     tryListOffsets(calls, groupIds),
   ]);
   const starts = await tryListShareOffsets(calls, shareGroupsIn(descriptions));
-  const groups = groupIds.flatMap((groupId): GroupWithOffsets[] => {
-    const committed = starts.get(groupId) ?? offsets.get(groupId)!;
+  const groups = groupIds.flatMap((groupId): DescribedGroupFacts[] => {
+    const shared = starts.get(groupId);
+    const committed = shared ?? offsets.get(groupId)!;
     if (committed instanceof Error) throw committed;
-    const group = descriptions.get(groupId)!;
-    if (!(group instanceof Error)) return [{ groupId, group, committed }];
-    if (!hasBrokerCode(group, "GROUP_ID_NOT_FOUND")) throw group;
-    if (committed.length > 0) return [{ groupId, group: null, committed }];
+    const description = descriptions.get(groupId)!;
+    const facts = { groupId, description, offsets: committed, ...(Array.isArray(shared) && { shared }) };
+    if (!(description instanceof Error)) return [facts];
+    if (!hasBrokerCode(description, "GROUP_ID_NOT_FOUND")) throw description;
+    if (committed.length > 0) return [facts];
     if (options.skipMissing === true) return [];
-    throw group;
+    throw description;
   });
-  const topics = new Set(groups.flatMap(topicsOf));
-  const partitions = await partitionsOf(calls, topics);
+  const partitions = await partitionsOf(calls, new Set(groups.flatMap(topicsOf)));
   const bounds = await logBoundsOf(calls, partitions);
-  return groups.map((group) => {
-    const lag = toLag(group, partitions, bounds);
-    const shared = starts.get(group.groupId);
-    return Array.isArray(shared) ? toShareLag(lag, shared) : lag;
-  });
+  const endsOf = (one: TopicPartition) => {
+    const { start = null, end = null } = bounds.get(topicPartitionKey(one)) ?? {};
+    return { partition: one.partition, start, end };
+  };
+  const logs = new Map([...partitions].map(([topic, all]) => [topic, { partitions: all.map(endsOf) }]));
+  return groups.map((group) => toGroupLag(group, logs, (one) => bounds.get(topicPartitionKey(one))?.stable));
 }
 
-/** Only the broker knows how many records after the start offset are finished. */
-function toShareLag(group: GroupLag, offsets: readonly ShareGroupOffset[]): GroupLag {
-  const byPartition = new Map(offsets.map((row) => [topicPartitionKey(row), row]));
-  const partitions = group.partitions.map((row): PartitionLag => {
-    const {
-      lag,
-      waiting = null,
-      held = null,
-      delayed = null,
-      deleted = null,
-      failed = null,
-      problem = null,
-    } = byPartition.get(topicPartitionKey(row)) ?? {};
-    return {
-      ...row,
-      lag: lag ?? -1,
-      member: null,
-      delivery: { waiting, held, delayed, failed, deleted, problem },
-    };
-  });
-  const lag = offsets.reduce((sum, row) => sum + (row.lag ?? 0), 0);
-  return { ...group, lag, partitions, delivery: totalDelivery(offsets) };
+const unknownDelivery: ShareDelivery = {
+  waiting: null,
+  held: null,
+  delayed: null,
+  failed: null,
+  deleted: null,
+  problem: null,
+};
+
+/** `stableOf` returns a partition's last stable offset, if it is known. */
+export function toGroupLag(
+  facts: DescribedGroupFacts,
+  logs: LogEnds,
+  stableOf: (partition: TopicPartition) => number | undefined = () => undefined,
+): GroupLag {
+  const { groupId, description, shared } = facts;
+  const group = description instanceof Error ? null : description;
+  const members = new Map(group?.members.map((member) => [member.memberId, member]));
+  const rows = lagRows(facts, logs);
+  const partitions = rows.map(
+    (row): PartitionLag => ({
+      topic: row.topic,
+      partition: row.partition,
+      committed: row.committed ?? -1,
+      logStartOffset: row.start ?? -1,
+      logEndOffset: row.end ?? -1,
+      lastStableOffset: stableOf(row) ?? row.end ?? -1,
+      lag: row.lag ?? -1,
+      member: toReader(row.memberId === null ? undefined : members.get(row.memberId)),
+      ...(shared && { delivery: row.delivery ?? unknownDelivery }),
+    }),
+  );
+  const unavailable = rows
+    .filter(({ gap }) => gap === "unknown")
+    .map(({ topic, partition }) => ({ topic, partition }));
+  return {
+    groupId,
+    group,
+    lag: totalLag(facts, rows).lag ?? 0,
+    ...(unavailable.length > 0 && { unavailable }),
+    partitions,
+    ...(shared && { delivery: totalDelivery(shared) }),
+  };
 }
 
-function topicsOf({ group, committed }: GroupWithOffsets): string[] {
-  const topics = committed.map(({ topic }) => topic);
-  for (const { subscribedTopics, assignment } of group?.members ?? []) {
-    topics.push(...subscribedTopics, ...(assignment ?? []).map(({ topic }) => topic));
-  }
-  return topics;
-}
-
-/** The partitions of each topic; none when it does not exist. */
+/** The partitions of each topic that exists. */
 async function partitionsOf(
   calls: AdminCalls,
   topics: ReadonlySet<string>,
@@ -327,7 +345,7 @@ async function partitionsOf(
       throw error;
     }
   });
-  return new Map(await Promise.all(found));
+  return new Map((await Promise.all(found)).filter(([, partitions]) => partitions.length > 0));
 }
 
 /** Keyed by partition. Omits partitions without a leader. */
@@ -341,57 +359,19 @@ async function logBoundsOf(
     (cluster.cache.partition(topic, partition)?.leader ?? -1) >= 0;
   // The cached metadata may be old.
   if (!partitions.every(hasLeader)) await cluster.refreshed();
-  const led = partitions.filter(hasLeader);
-  const queriesAt = (timestamp: number) => led.map((partition) => ({ ...partition, timestamp }));
+  const queriesAt = (timestamp: number) => partitions.map((partition) => ({ ...partition, timestamp }));
   const ends = queriesAt(listOffsetsAt.latest);
-  const offsets = await calls.listOffsets([...queriesAt(listOffsetsAt.earliest), ...ends]);
+  const offsets = await calls.listOffsets([...queriesAt(listOffsetsAt.earliest), ...ends], false, true);
   // Fetched after the end offsets, so that it is at least as high unless a transaction is open.
-  const stable = await calls.listOffsets(ends, true);
-  return new Map(
-    led.map((partition, index) => {
-      const end = offsets[led.length + index]!.offset;
-      const start = offsets[index]!.offset;
-      return [topicPartitionKey(partition), { start, stable: Math.min(stable[index]!.offset, end), end }];
-    }),
-  );
-}
-
-function toLag(
-  state: GroupWithOffsets,
-  topics: ReadonlyMap<string, readonly TopicPartition[]>,
-  bounds: ReadonlyMap<string, LogBounds>,
-): GroupLag {
-  const { groupId, group } = state;
-  const committed = new Map(state.committed.map((row) => [topicPartitionKey(row), row.offset]));
-  const members = new Map<string, GroupMember>();
-  for (const member of group?.members ?? []) {
-    for (const partition of member.assignment ?? []) members.set(topicPartitionKey(partition), member);
+  const stableEnds = await calls.listOffsets(ends, true, true);
+  const bounds = new Map<string, LogBounds>();
+  for (const [index, partition] of partitions.entries()) {
+    const start = offsets[index]!.offset;
+    const end = offsets[partitions.length + index]!.offset;
+    const stable = Math.min(stableEnds[index]!.offset, end);
+    if (start >= 0 && stable >= 0) bounds.set(topicPartitionKey(partition), { start, stable, end });
   }
-  const partitions = new Map<string, TopicPartition>();
-  const ofTopics = topicsOf(state).flatMap((topic) => topics.get(topic) ?? []);
-  for (const { topic, partition } of [...state.committed, ...ofTopics]) {
-    partitions.set(topicPartitionKey({ topic, partition }), { topic, partition });
-  }
-  const rows = sortPartitions([...partitions.values()]).map(({ topic, partition }): PartitionLag => {
-    const key = topicPartitionKey({ topic, partition });
-    const offset = committed.get(key) ?? -1;
-    const { start, stable, end } = bounds.get(key) ?? { start: -1, stable: -1, end: -1 };
-    const member = toReader(members.get(key));
-    const lag =
-      lagOf({ offset, logStartOffset: start, highWatermark: end, isAssigned: member !== null }) ?? -1;
-    return {
-      topic,
-      partition,
-      committed: offset,
-      logStartOffset: start,
-      logEndOffset: end,
-      lastStableOffset: stable,
-      lag,
-      member,
-    };
-  });
-  const lag = rows.reduce((sum, row) => sum + Math.max(0, row.lag), 0);
-  return { groupId, group, lag, partitions: rows };
+  return bounds;
 }
 
 function toReader(member: GroupMember | undefined): PartitionLag["member"] {

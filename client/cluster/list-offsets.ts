@@ -30,6 +30,8 @@ export interface OffsetResult extends OffsetQuery {
 export interface OffsetLookup {
   /** If true, the end of the log is the last stable offset (readCommitted). */
   readonly isCommittedOnly: boolean;
+  /** If true, a partition without a leader gets the offset -1 instead of being waited for. */
+  readonly skipsLeaderless?: boolean;
   readonly timeoutMs: number;
   readonly retryBackoffMs: number;
   readonly retryBackoffMaxMs: number;
@@ -105,6 +107,11 @@ async function requestOffsets(
   results: Map<OffsetQuery, OffsetResult>,
 ): Promise<Error | null> {
   const first = queries[0]!;
+  if (leader < 0 && options.skipsLeaderless) {
+    for (const query of queries)
+      results.set(query, { ...query, offset: -1, foundTimestamp: -1, leaderEpoch: -1 });
+    return null;
+  }
   if (leader < 0) return new ClientError("NO_LEADER", `${first.topic}-${first.partition} has no leader`);
   const body = {
     replicaId: -1,

@@ -25,6 +25,8 @@ export interface TaskSummary {
   /** The sum of its committed offsets. */
   readonly committed: number;
   readonly lag: number;
+  /** Input partitions whose ends are unknown, such as "lines-0". With any, `lag` is only a lower bound. */
+  readonly unavailable?: readonly string[];
 }
 
 export interface ApplicationSummary {
@@ -117,12 +119,14 @@ function tasksOf(
   return partitionsByTask(subTopologies, partitions).map(({ task, topics, partitions: all }) => {
     const sum = (of: (one: PartitionLag) => number): number =>
       all.reduce((total, one) => total + Math.max(0, of(one)), 0);
+    const unavailable = all.filter((one) => backlogOf(one) < 0).map((one) => `${one.topic}-${one.partition}`);
     return {
       task,
       topics,
       memberId: all.find(({ member }) => member !== null)?.member?.memberId ?? null,
       committed: sum(({ committed }) => committed),
       lag: sum(backlogOf),
+      ...(unavailable.length > 0 && { unavailable }),
     };
   });
 }

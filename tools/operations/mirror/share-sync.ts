@@ -7,6 +7,7 @@ import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { describeFeatures } from "../../../client/admin/cluster-calls.ts";
 import { alterConfigs, describeConfigs, listConfigResources } from "../../../client/admin/config-calls.ts";
 import { type GroupListing, listGroups } from "../../../client/admin/group-calls.ts";
+import { topicsOf } from "../../../client/admin/lag-rows.ts";
 import {
   alterShareOffsets,
   listShareOffsets,
@@ -16,7 +17,6 @@ import {
 } from "../../../client/admin/share-offsets.ts";
 import { asError, hasBrokerCode, hasClientCode, isRetriable } from "../../../client/errors.ts";
 import { type TopicPartition, topicPartitionKey } from "../../../client/topic-partition.ts";
-import { topicsOf } from "../survey/lags.ts";
 import { surveyGroups } from "../survey/survey.ts";
 import { clusterTopics, type MirrorEnds, offsetsOf, partitionsOf, someOf } from "./ends.ts";
 import type { GroupSyncOptions, GroupSyncResult } from "./group-sync-types.ts";

@@ -1,9 +1,9 @@
 // shell: finds the topics that groups read, for guards that must not overlook a reader.
 import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import type { GroupListing } from "../../../client/admin/group-calls.ts";
+import { topicsOf } from "../../../client/admin/lag-rows.ts";
 import { tryListShareOffsets } from "../../../client/admin/share-offsets.ts";
 import { hasBrokerCode } from "../../../client/errors.ts";
-import { topicsOf } from "./lags.ts";
 import { surveyGroups } from "./survey.ts";
 
 export interface GroupTopics {

@@ -13,13 +13,14 @@ import {
   tryDescribeGroups,
 } from "../../../client/admin/group-calls.ts";
 import { tryListOffsets } from "../../../client/admin/group-offsets.ts";
+import type { GroupFacts } from "../../../client/admin/lag-rows.ts";
 import { tryListShareOffsets } from "../../../client/admin/share-offsets.ts";
 import { listOffsetsAt } from "../../../client/cluster/list-offsets.ts";
 import { asError, brokerError, ClientError } from "../../../client/errors.ts";
 import { configResourceTypes } from "../../../proto/config-resources.ts";
 import { ErrorCode } from "../../../proto/errors.ts";
 import { apis } from "../../../proto/kafka/apis.ts";
-import type { GroupFacts, PartitionLog, TopicLogs } from "./lags.ts";
+import type { PartitionLog, TopicLogs } from "./topic-logs.ts";
 
 export interface GroupsOfBroker {
   readonly broker: number;
@@ -33,9 +34,6 @@ export interface SurveyedGroup extends GroupFacts {
 type Filling = { -readonly [Field in keyof PartitionLog]: PartitionLog[Field] };
 /** The partitions that one broker leads, by topic and number. */
 type Led = Map<string, Map<number, Filling>>;
-
-/** Once a broker has answered, the others have this long. A paused one would take the request timeout. */
-const stragglerMs = 1_000;
 
 const silent = (broker: number): Error => new ClientError("TIMED_OUT", `broker ${broker} is not responding`);
 
@@ -63,11 +61,21 @@ export async function surveyGroups(calls: AdminCalls, ids: readonly string[]): P
 export class Survey {
   readonly #calls: AdminCalls;
   readonly #clock: ClientEnv["clock"];
+  readonly #stragglerMs: number;
 
-  /** `apiTimeoutMs` is how long it follows a coordinator that is moving. */
-  constructor(env: ClientEnv, options: AdminOptions) {
+  /**
+   * `apiTimeoutMs` is how long it follows a coordinator that is moving. Once a broker has answered, the
+   * others have `stragglerMs`: a paused one would take the request timeout.
+   */
+  constructor(env: ClientEnv, options: AdminOptions, stragglerMs = 1_000) {
+    this.#stragglerMs = stragglerMs;
     this.#calls = new AdminCalls(env, readAdminOptions(options));
     this.#clock = env.clock;
+  }
+
+  /** For further requests on the same connections. */
+  get calls(): AdminCalls {
+    return this.#calls;
   }
 
   close(): void {
@@ -92,7 +100,7 @@ export class Survey {
   async #awaitBrokers(requests: readonly Promise<boolean>[]): Promise<void> {
     const all = Promise.all(requests);
     await Promise.race([all, ...requests.map(async (one) => (await one) || all)]);
-    await withTimeout(this.#clock, stragglerMs, all);
+    await withTimeout(this.#clock, this.#stragglerMs, all);
   }
 
   /** Drops what is cached about a group that no longer exists. */

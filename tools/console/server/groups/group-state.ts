@@ -1,15 +1,16 @@
 // What the pages poll about groups: their names, the lag of those in view, and one index from topics
 // to the groups that read them.
-import { hasBrokerCode, totalDelivery } from "../../../../client/core.ts";
-import type { GroupListing, GroupMember, ShareDelivery } from "../../../../client/index.ts";
 import {
   type GroupFacts,
+  hasBrokerCode,
   type LagRow,
   lagRows,
   type TotalLag,
   topicsOf,
+  totalDelivery,
   totalLag,
-} from "../../../operations/survey/lags.ts";
+} from "../../../../client/core.ts";
+import type { GroupListing, GroupMember, ShareDelivery } from "../../../../client/index.ts";
 import type { Survey, SurveyedGroup } from "../../../operations/survey/survey.ts";
 import { ClusterState } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";

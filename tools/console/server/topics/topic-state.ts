@@ -2,8 +2,8 @@
 import type { ConfigEntry, ConfigSubject, TopicDescription } from "../../../../client/index.ts";
 import { laggingReplicas } from "../../../operations/status/partition-health.ts";
 import { type TierTotals, tierTotals, wholeBytes } from "../../../operations/status/tier-totals.ts";
-import type { PartitionLog, TopicLogs } from "../../../operations/survey/lags.ts";
 import type { Survey } from "../../../operations/survey/survey.ts";
+import type { PartitionLog, TopicLogs } from "../../../operations/survey/topic-logs.ts";
 import { ClusterState, type WithAdding } from "../cluster/cluster-state.ts";
 import type { ConsoleContext } from "../context.ts";
 import { ProblemError } from "../problem.ts";

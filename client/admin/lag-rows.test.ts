@@ -1,7 +1,7 @@
 // test: a lag computed from facts with holes is exact, or marked as a lower bound, and never a false zero.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { lagRows, type TopicLogs, totalLag } from "./lags.ts";
+import { lagRows, type PartitionEnds, totalLag } from "./lag-rows.ts";
 
 const partition = fc.record({
   start: fc.nat(5),
@@ -13,12 +13,12 @@ const partition = fc.record({
 test("the total against counting the unread offsets", () => {
   fc.assert(
     fc.property(fc.array(partition, { minLength: 1, maxLength: 5 }), (topics) => {
-      const logs = new Map<string, TopicLogs | Error>();
+      const logs = new Map<string, { partitions: PartitionEnds[] } | Error>();
       let unread = 0;
       for (const [at, { start, length, committed, state }] of topics.entries()) {
         if (state === "deleted") continue;
         const bounds = state === "up" ? { start, end: start + length } : { start: null, end: null };
-        const topic = { topicId: "", partitions: [{ partition: 0, sizeBytes: null, ...bounds }] };
+        const topic = { partitions: [{ partition: 0, ...bounds }] };
         logs.set(`t${at}`, state === "denied" ? new Error("denied") : topic);
         for (let offset = start; offset < start + length; offset++) if (offset >= committed) unread++;
       }
@@ -46,8 +46,8 @@ test("a group whose coordinator is down has no lag", () => {
 test("a partition without a commit counts only if it is assigned", () => {
   const members = [{ memberId: "m", subscribedTopics: ["t"], assignment: [{ topic: "t", partition: 0 }] }];
   const facts = { groupId: "g", description: { members }, offsets: [] };
-  const partitions = [0, 1].map((partition) => ({ partition, start: 2, end: 10, sizeBytes: null }));
-  const rows = lagRows(facts, new Map([["t", { topicId: "", partitions }]]));
+  const partitions = [0, 1].map((partition) => ({ partition, start: 2, end: 10 }));
+  const rows = lagRows(facts, new Map([["t", { partitions }]]));
   expect(rows).toMatchObject([
     { committed: null, lag: 8, gap: null },
     { committed: null, lag: null, gap: "uncommitted" },

@@ -1,8 +1,7 @@
 // core: a group's lag from facts that may have holes. What is unknown is null and never counts as zero.
-import { lagOf } from "../../../base/lag.ts";
-import type { ShareDelivery, ShareGroupOffset } from "../../../client/admin/share-delivery.ts";
-import { sortPartitions, type TopicPartition, topicPartitionKey } from "../../../client/topic-partition.ts";
-import type { PartitionTier } from "../status/tier-totals.ts";
+import { lagOf } from "../../base/lag.ts";
+import { sortPartitions, type TopicPartition, topicPartitionKey } from "../topic-partition.ts";
+import type { ShareDelivery, ShareGroupOffset } from "./share-delivery.ts";
 
 interface Reader {
   readonly memberId: string;
@@ -19,21 +18,15 @@ export interface GroupFacts {
 }
 
 /** Null where the partition has no leader, or its leader did not report the figure. */
-export interface PartitionLog {
+export interface PartitionEnds {
   readonly partition: number;
   readonly start: number | null;
   /** The high watermark. */
   readonly end: number | null;
-  /** Of the leader's replica. */
-  readonly sizeBytes: number | null;
-  /** Only if the leader reports it as tiered. */
-  readonly tier?: PartitionTier;
 }
 
-export interface TopicLogs {
-  readonly topicId: string;
-  readonly partitions: readonly PartitionLog[];
-}
+/** By topic. It lacks the topics that do not exist. */
+export type LogEnds = ReadonlyMap<string, { readonly partitions: readonly PartitionEnds[] } | Error>;
 
 export interface LagRow extends TopicPartition {
   readonly committed: number | null;
@@ -65,8 +58,7 @@ export function topicsOf({ description, offsets }: GroupFacts): string[] {
   return [...topics].sort();
 }
 
-/** `logs` lacks the topics that do not exist. */
-export function lagRows(facts: GroupFacts, logs: ReadonlyMap<string, TopicLogs | Error>): LagRow[] {
+export function lagRows(facts: GroupFacts, logs: LogEnds): LagRow[] {
   const { description, offsets } = facts;
   const rows = new Map<string, { -readonly [Field in keyof LagRow]: LagRow[Field] }>();
   const rowOf = (topic: string, partition: number) => {
@@ -92,9 +84,12 @@ export function lagRows(facts: GroupFacts, logs: ReadonlyMap<string, TopicLogs |
   for (const row of rows.values()) {
     const { topic, committed, start, end, memberId } = row;
     const isAssigned = memberId !== null;
-    if (!logs.has(topic)) row.gap = "deleted";
+    const log = logs.get(topic);
+    // A topic can be created again with fewer partitions.
+    if (log === undefined || (!(log instanceof Error) && row.partition >= log.partitions.length))
+      row.gap = "deleted";
     // Brokers leave out the offsets of topics that the login may not see.
-    else if (offsets instanceof Error || logs.get(topic) instanceof Error) row.gap = "unknown";
+    else if (offsets instanceof Error || log instanceof Error) row.gap = "unknown";
     else if (committed === null && !isAssigned && !row.delivery?.problem) row.gap = "uncommitted";
     else if (facts.shared) row.gap = row.lag === null ? "unknown" : null;
     else if (start === null || end === null) row.gap = "unknown";
