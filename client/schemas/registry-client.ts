@@ -251,6 +251,17 @@ export class RegistryClient implements Disposable {
     });
   }
 
+  /** Removes the subject's own config, so that it inherits again. Rejects if it has none. */
+  async deleteConfig(subject: string): Promise<void> {
+    const action = `delete the config of ${quote(subject)}`;
+    await this.#requests.send({
+      action,
+      method: "DELETE",
+      path: scoped("/config", subject),
+      read: () => null,
+    });
+  }
+
   /** READWRITE, READONLY or IMPORT. Null if the subject has no mode. */
   async mode(
     subject: string | null = null,

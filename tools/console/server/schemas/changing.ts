@@ -1,14 +1,11 @@
 // Deletes the versions of a subject, and changes its compatibility level.
-import { realClientEnv } from "../../../../base/real/client-env.ts";
 import type { RegistryClient } from "../../../../client/shells.ts";
 import { contextOf, defaultContext, qualified } from "../../../../registry/core/subject-names.ts";
 import {
   type Deletion,
-  deleteConfig,
   deleteVersions,
   versionsToDelete,
 } from "../../../../registry/tools/subject-changes.ts";
-import { type ConsoleContext, timeouts } from "../context.ts";
 import { ProblemError } from "../problem.ts";
 import { compatibilityOf } from "./registering.ts";
 
@@ -58,7 +55,6 @@ export async function configOf(registry: RegistryClient, subject: string): Promi
 
 /** A null level makes the subject inherit. Returns the level that then applies. */
 export async function setCompatibility(
-  { options }: ConsoleContext,
   registry: RegistryClient,
   subject: string,
   level: string | null,
@@ -69,7 +65,6 @@ export async function setCompatibility(
     await registry.setConfig(subject, { compatibility: level });
     return level;
   }
-  if ((await registry.config(subject)) !== null)
-    await deleteConfig(realClientEnv(), { ...options.connection, ...timeouts }, subject);
+  if ((await registry.config(subject)) !== null) await registry.deleteConfig(subject);
   return await compatibilityOf(registry, subject);
 }

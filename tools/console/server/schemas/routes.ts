@@ -143,7 +143,7 @@ export function schemasRoutes(context: ConsoleContext) {
     })
     .post("/schemas/compatibility", body(levelChange), async (c) => {
       const { subject, level } = c.req.valid("json");
-      return c.json({ compatibility: await change(setCompatibility(context, registry, subject, level)) });
+      return c.json({ compatibility: await change(setCompatibility(registry, subject, level)) });
     });
 }
 
