@@ -49,8 +49,6 @@ export function jobOf(library: Library, load: Load, bootstrap: string, topic: st
     partitions,
     producer: {
       ...connection,
-      // A small buffer drains quickly after a turn.
-      ...(library === "java" && { "buffer.memory": "4000000" }),
       ...(isCompressed && { "compression.type": work }),
       ...(work === "transactions" && { "transactional.id": topic }),
       ...load.producer,

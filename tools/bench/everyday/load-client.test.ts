@@ -21,7 +21,6 @@ it("changes only the settings that the work needs", () => {
   expect(job).toMatchObject({ kind: "produce", partitions: 12 });
   expect(job.producer).toEqual({
     "bootstrap.servers": "plain:1",
-    "buffer.memory": "4000000",
     "compression.type": "zstd",
   });
   const producer = { "buffer.memory": "32768000" };

@@ -6,6 +6,7 @@ import type { LoadCommand, LoadLink, LoadResult, LoadSpec } from "./load-spec.ts
 async function run(spec: LoadSpec): Promise<LoadResult> {
   switch (spec.kind) {
     case "produce":
+      if (spec.isEvents) return (await import("./events-load.ts")).runEventsLoad(spec, link);
       return new (await import("./produce-load.ts")).ProduceRun(spec, link).run();
     case "read":
       return new (await import("./read-load.ts")).ReadRun(spec, link).run();

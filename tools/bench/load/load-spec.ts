@@ -15,6 +15,8 @@ export interface LoadTarget {
 
 export interface ProduceLoad extends LoadTarget {
   kind: "produce";
+  /** One producer with default settings sends the everyday events, and the other fields have no effect. */
+  isEvents?: boolean | undefined;
   /** With 0 there are no responses or latencies; each connection sends as much as the broker accepts. */
   acks: -1 | 1 | 0;
   recordsPerBatch: number;

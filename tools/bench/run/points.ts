@@ -154,6 +154,7 @@ export function shapeLoad(shape: LoadShape): Omit<ProduceLoad, keyof LoadTarget 
     connections: producers,
     connectionsPerLeader: producers,
     requestsPerSecond: recordsPerSecond === null ? undefined : recordsPerSecond / recordsPerBatch,
+    isEvents: shape.isEvents,
     isRetrying: shape.steady !== undefined,
   };
 }

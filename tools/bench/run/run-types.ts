@@ -4,7 +4,9 @@ import type { WaitCounts, WaitSummary } from "../measure/histogram.ts";
 import type { Spread } from "../measure/row.ts";
 
 export interface LoadShape {
-  /** Size of each record's value. Records have no keys. */
+  /** Keyed JSON events through Ottla's producer, which forms its own batches, instead of prepared ones. */
+  isEvents?: boolean;
+  /** Size of each record's value. Only events have keys. */
   recordBytes: number;
   recordsPerBatch: number;
   codec: CompressionName;

@@ -1,12 +1,14 @@
 // Turns the options of a load into a load, and decides with which flush policy the systems of a
 // comparison run. Conflicting options are a usage error.
 import type { CompressionName } from "../../../base/ports/codecs.ts";
+import { orderEvents } from "../../bench/everyday/jobs.ts";
 import { batchBytesOf, recordsInBatch } from "../../bench/load/batches.ts";
 import type { LoadShape } from "../../bench/run/run-types.ts";
 import type { SystemName } from "../../bench/systems/bench-cluster.ts";
 import { UsageError } from "../usage-error.ts";
 
 export interface LoadOptions {
+  events?: boolean;
   recordSize: number;
   batchSize: number;
   recordsPerBatch?: number;
@@ -78,7 +80,13 @@ export function loadShapeOf(
     recordsPerSecond: rate,
     acks: options.acks === "all" ? -1 : options.acks === "1" ? 1 : 0,
     ...times,
+    ...(options.events && { isEvents: true, recordBytes: meanEventBytes(), producers: 1 }),
   };
+}
+
+function meanEventBytes(): number {
+  const events = orderEvents();
+  return Math.round(events.reduce((sum, event) => sum + event.length, 0) / events.length);
 }
 
 /** A cluster that was not started for the measurement. */

@@ -176,7 +176,16 @@ export function addPartitionsCommand(bench: Command): void {
       [10, 100, 1_000],
     );
   const shared = new Set(command.options);
-  withReport(withLoad(command)).option("--replicas <n>", "replication factor (3)", wholeNumber(1, 1_000));
+  const ofPrepared = withLoad(command).options.filter((option) => !shared.has(option));
+  const events = new Option(
+    "--events",
+    "send keyed 200-byte JSON events through a producer with default settings, instead of prepared batches",
+  ).conflicts([...ofPrepared.map((option) => option.attributeName()), "depth"]);
+  withReport(command.addOption(events)).option(
+    "--replicas <n>",
+    "replication factor (3)",
+    wholeNumber(1, 1_000),
+  );
   const ofList = command.options.filter((option) => !shared.has(option));
   const ofTable = command.options.filter(({ long }) => long === "--partitions" || long === "--connections");
   command.action((options: PartitionsOptions) => {

@@ -99,6 +99,9 @@ export function reportJson(report: PointsReport): unknown {
 
 /** The load in words. */
 export function loadText(load: LoadShape): string {
+  const replicas = `${load.replicas} ${load.replicas === 1 ? "replica" : "replicas"}`;
+  if (load.isEvents)
+    return `keyed JSON events of ${load.recordBytes} bytes; ${replicas}; one producer with default settings`;
   const batch = `${load.recordsPerBatch} ${load.recordsPerBatch === 1 ? "record" : "records"} a batch`;
   const acks = load.acks === -1 ? "all" : String(load.acks);
   const rate =
@@ -110,7 +113,7 @@ export function loadText(load: LoadShape): string {
     `records of ${figure(load.recordBytes)} bytes`,
     load.codec === "none" ? batch : `${batch}, ${load.codec}`,
     `acks=${acks}`,
-    `${load.replicas} ${load.replicas === 1 ? "replica" : "replicas"}`,
+    replicas,
     `${load.producers} ${load.producers === 1 ? "producer" : "producers"}, ${rate}`,
     ...(load.consumers === 0 ? [] : [`consumers: ${readers}`]),
   ].join("; ");

@@ -96,6 +96,7 @@ async function measure(options: PublishOptions, draft: string): Promise<Results>
     againstCommit === undefined ? null : await earlierRelease(againstCommit, scratch.path, options);
   // The first access to memory is slow on a new virtual machine, which would count against the first system.
   if (!quick) await touchMemory();
+  if (alone.length === 0) results.earlier = earlier?.label;
   const bench = benchOf(
     quick ? { pairs: 1, seconds: 1, warmup: 0.2 } : { pairs: 3, seconds: 2, warmup: 0.7 },
   );
@@ -106,7 +107,8 @@ async function measure(options: PublishOptions, draft: string): Promise<Results>
     { ...bench, progress: say, warming: (text) => say(`  ${text}`) },
     quick,
   );
-  await using everyday = new Everyday(run, earlier);
+  run.earlier = earlier;
+  await using everyday = new Everyday(run);
   const all = { ...everyday.measurements, ...measurements };
   for (const [at, name] of wanted.entries()) {
     say(`== ${name} (${at + 1} of ${wanted.length})`);
@@ -166,9 +168,10 @@ export const publishCommand: Command = new Command("npm run bench:publish --")
   .addOption(groupOption("clients", "the clients"))
   .addOption(groupOption("failover", "the delays during faults"))
   .addOption(
-    new Option("--against-commit <commit|folder>", "add an earlier release to everyday work").conflicts(
-      "from",
-    ),
+    new Option(
+      "--against-commit <commit|folder>",
+      "add an earlier release to everyday work and latency",
+    ).conflicts("from"),
   )
   .option("--data <folder>", "where to keep the temporary data of both systems", tmpdir())
   .option("--no-build", "use the existing builds")

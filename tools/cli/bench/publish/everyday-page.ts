@@ -1,9 +1,10 @@
 // The tables and charts of everyday work on the benchmarks page.
+import { figure } from "../../../../base/svg.ts";
 import { type Work, works } from "../../../bench/everyday/jobs.ts";
 import { ratioOf, type Spread, spread } from "../../../bench/measure/row.ts";
 import { type ChartSeries, chartFile } from "../chart.ts";
 import { originText, ratioText, runsOf, table, valueText } from "./cells.ts";
-import { coreWorks, partitionCounts } from "./everyday.ts";
+import { coreWorks, largeBuffer, partitionCounts } from "./everyday.ts";
 import type { RatioGroup } from "./ratio-chart.ts";
 import type { EverydaySection, Results } from "./results.ts";
 
@@ -34,6 +35,17 @@ const variations = [
   { title: "Delay", rows: rowsOf("everyday-delay", coreWorks) },
 ];
 
+const byPartitions: Row[] = [
+  ...partitionCounts.map((count) => ({
+    label: `${figure(count)} ${count === 1 ? "partition" : "partitions"}`,
+    key: `everyday-partitions ${count}`,
+  })),
+  {
+    label: `The same with a ${largeBuffer.mebibytes} MiB buffer`,
+    key: `everyday-partitions ${largeBuffer.key}`,
+  },
+];
+
 function ratioAt(results: Results, key: string): Spread | null {
   return ratioOf(runsOf(results, key, "ottla"), runsOf(results, key, "kafka"));
 }
@@ -55,7 +67,8 @@ function tableOf(results: Results, rows: readonly Row[], earlier?: string): stri
 
 export function everydayBlocks(results: Results): Record<string, string> {
   const origin = results.everyday;
-  if (origin === undefined) return { everyday: "Not measured.", variations: "Not measured." };
+  if (origin === undefined)
+    return { everyday: "Not measured.", variations: "Not measured.", counts: "Not measured." };
   const varied = variations.flatMap(({ title, rows }) =>
     rows.map(({ label, key }) => ({ label: `${title}: ${label.toLowerCase()}`, key })),
   );
@@ -68,6 +81,11 @@ export function everydayBlocks(results: Results): Record<string, string> {
   return {
     everyday: `${tableOf(results, main, origin.earlier)}\n\n${originText(origin)}`,
     variations: `${tableOf(results, varied, origin.earlier)}\n\n${note}`,
+    counts: tableOf(
+      results,
+      byPartitions.filter(({ key }) => ratioAt(results, key) !== null),
+      origin.earlier,
+    ),
   };
 }
 

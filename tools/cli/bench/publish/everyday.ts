@@ -1,5 +1,5 @@
 // The sections of the published run that measure everyday work. Most of them share one warm cluster per side.
-// The times keep them within about 65 minutes on two cores, with an earlier release as the third side.
+// The times keep them within about 85 minutes on two cores, with an earlier release as the third side.
 import { tmpdir } from "node:os";
 import { version } from "../../../../base/version.ts";
 import type { System } from "../../../bench/both-systems.ts";
@@ -20,11 +20,16 @@ import { createTlsFiles } from "../../../bench/security/tls-files.ts";
 import { kafkaVersions } from "../../../bench/systems/apache-kafka.ts";
 import type { BenchCluster } from "../../../bench/systems/bench-cluster.ts";
 import { type EverydaySection, type Origin, today } from "./results.ts";
-import { environment, type Run } from "./run.ts";
+import { environment, type Run, settlingSeconds } from "./run.ts";
 
 /** The work that is repeated with TLS, with librdkafka and with delay. */
 export const coreWorks: readonly Work[] = ["plain", "readers", "commits"];
 export const partitionCounts: readonly number[] = [1, 10, 100, 1_000];
+/**
+ * The default buffer holds only two batches for each of 1,000 partitions. The producer then runs out of it,
+ * and sends nearly empty batches to any broker. This row shows what the brokers can do with full ones.
+ */
+export const largeBuffer = { key: "1000 large buffer", partitions: 1_000, mebibytes: 128 } as const;
 
 const long = { warmupMs: 2_000, measureMs: 9_000 };
 const short = { warmupMs: 1_500, measureMs: 6_000 };
@@ -75,7 +80,8 @@ export class Everyday implements AsyncDisposable {
     "everyday-delay": () => this.#delayed(),
   };
 
-  constructor(run: Run, earlier: System | null) {
+  constructor(run: Run) {
+    const { earlier } = run;
     this.#run = run;
     this.#releases = new Map(Object.entries({ ...(earlier && { earlier }), ottla: run.systems[0] }));
   }
@@ -145,7 +151,7 @@ export class Everyday implements AsyncDisposable {
   async #warmUp(side: Side, what: string, wanted: readonly Work[], leastSeconds: number): Promise<void> {
     if (this.#run.isQuick) return;
     const isKafka = side.name === "kafka";
-    const limits = { leastSeconds, limitSeconds: leastSeconds + 75 };
+    const limits = { leastSeconds, limitSeconds: leastSeconds + settlingSeconds };
     // Transactions are so few that their code takes the longest to be compiled.
     const msOf = (work: Work): number => (isKafka ? 3_500 : 2_000) * (work === "transactions" ? 3 : 1);
     await this.#run.warmUp(`${side.name}, ${what}`, limits, () =>
@@ -165,11 +171,17 @@ export class Everyday implements AsyncDisposable {
     for (const work of wanted) await this.#row(sides, work, (side) => turn(side, { work }, times));
   }
 
-  #row(sides: readonly Side[], key: string, turn: (side: Side) => Promise<Turn>): Promise<void> {
-    return this.#run.alternate(sides, { [key]: "per second", [`${key} CPU`]: "µs" }, async (side) => {
+  #row(
+    sides: readonly Side[],
+    key: string,
+    turn: (side: Side) => Promise<Turn>,
+    pairs?: number,
+  ): Promise<void> {
+    const measure = async (side: Side): Promise<Record<string, number>> => {
       const { rate, cpuMicros } = await turn(side);
       return { [key]: rate, [`${key} CPU`]: cpuMicros };
-    });
+    };
+    return this.#run.alternate(sides, { [key]: "per second", [`${key} CPU`]: "µs" }, measure, pairs);
   }
 
   /** The clusters are warm, except for the code that the variation adds. TLS is Java code in Kafka. */
@@ -194,16 +206,24 @@ export class Everyday implements AsyncDisposable {
   }
 
   async #partitions(): Promise<void> {
-    const sides = (await this.#sharedSides()).filter(({ name }) => name !== "earlier");
-    for (const partitions of partitionCounts) {
+    const sides = await this.#sharedSides();
+    const pass = (side: Side): Promise<number[]> =>
+      inSequence([1, 100], async (partitions) => {
+        const times = { warmupMs: 0, measureMs: 3_000 };
+        return (await this.#java(side, { work: "plain", partitions }, times)).rate;
+      });
+    for (const side of sides)
+      await this.#run.warmUp(`${side.name}, partitions`, { limitSeconds: settlingSeconds }, () => pass(side));
+    const measure = (key: string, partitions: number, producer = {}): Promise<void> => {
       // The brokers are still busy with many new partitions for a while.
       const times = { ...short, warmupMs: 4_000 + 24 * partitions };
-      // A producer that runs out of buffer sends nearly empty batches, and would be the bottleneck.
-      const producer = { "buffer.memory": String((partitions > 100 ? 128 : 32) * 1024 * 1024) };
-      await this.#row(sides, String(partitions), (side) =>
-        this.#java(side, { work: "plain", partitions, producer }, times),
-      );
-    }
+      const turn = (side: Side): Promise<Turn> =>
+        this.#java(side, { work: "plain", partitions, producer }, times);
+      return this.#row(sides, key, turn, partitions > 100 ? 3 : 5);
+    };
+    for (const partitions of partitionCounts) await measure(String(partitions), partitions);
+    const { key, partitions, mebibytes } = largeBuffer;
+    await measure(key, partitions, { "buffer.memory": String(mebibytes * 1024 * 1024) });
   }
 
   /** Comes first, because Kafka can leave the proxy later, but cannot join it. Ottla gets extra clusters. */

@@ -131,14 +131,28 @@ function blocksOf(results: Results): Record<string, string> {
       [first, ...names],
       rows.map((one) => cellsOf(results, one)),
     );
-  const byVariant = (rows: readonly (readonly [string, (side: string) => string])[]): string =>
+  const byVariant = (
+    rows: readonly (readonly [string, (side: string) => string])[],
+    sides = variants,
+  ): string =>
     table(
-      ["", ...variants.map(([, name]) => name)],
-      rows.map(([label, text]) => [label, ...variants.map(([side]) => text(side))]),
+      ["", ...sides.map(([, name]) => name)],
+      rows.map(([label, text]) => [label, ...sides.map(([side]) => text(side))]),
     );
   const value = (key: string, unit: string) => (side: string) => valueText(runsOf(results, key, side), unit);
   const waits = (key: string) => (side: string) =>
     `${value(`latency ${key} p50`, "")(side)} (${value(`latency ${key} p99`, "")(side)})`;
+  const latencies = [
+    ["Produce", waits("produce")],
+    ["End to end", waits("end to end")],
+  ] as const;
+  const withEarlier = results.earlier
+    ? variants.toSpliced(1, 0, ["earlier", `Ottla ${results.earlier}`])
+    : variants;
+  const hasSync = runsOf(results, "latency sync p99", "disk").length > 0;
+  const syncText = hasSync
+    ? `\n\nOne sync of this disk, at the same rate, takes ${waits("sync")("disk")}.`
+    : "";
   const library = results.versions.checksum;
   const [own, zlib] = ["ottla", "zlib.crc32"].map(value("checksum 16", " GB/s"));
   return {
@@ -153,10 +167,7 @@ function blocksOf(results: Results): Record<string, string> {
     ),
     fetch: compared("Fetch", fetching),
     checksum: `With ${library}, Ottla checks 16 KiB batches at ${own}; \`zlib.crc32\` reaches ${zlib}.`,
-    latency: byVariant([
-      ["Produce", waits("produce")],
-      ["End to end", waits("end to end")],
-    ]),
+    latency: `${byVariant(latencies, withEarlier)}${syncText}`,
     partitions: byVariant([
       ...byPartitions.map(([count, key]) => [`${figure(count)} partitions`, value(key, " MB/s")] as const),
       ["Creating 1,000", value("partitions created", " ms")],

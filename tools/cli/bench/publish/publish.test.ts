@@ -95,7 +95,7 @@ describe("the published run", () => {
 describe("the page", () => {
   const names =
     "machine warm-up produce fetch checksum latency partitions failover start clients streams connect";
-  const empty = `everyday variations ${names}`
+  const empty = `everyday variations counts ${names}`
     .split(" ")
     .map((name) => `About ${name}.\n<!-- ${name} -->\n<!-- end -->\n`)
     .join("");

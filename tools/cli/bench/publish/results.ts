@@ -34,8 +34,8 @@ export const sections = [
 ] as const;
 export type Section = (typeof sections)[number];
 
-/** `ottla` and `kafka` have their default flush policy, and the other two that of the other system. */
-export type Variant = "ottla" | "ottla os" | "kafka" | "kafka flush";
+/** `ottla os` and `kafka flush` have the flush policy of the other system, and the rest their defaults. */
+export type Variant = "ottla" | "ottla os" | "kafka" | "kafka flush" | "earlier";
 
 export interface WarmUpResult {
   section?: Section;
@@ -63,6 +63,8 @@ export interface Results extends Partial<Record<Group, Origin>> {
   /** Read-ahead of the data disk; null if unknown. */
   readAheadKiB: number | null;
   versions: Record<"ottla" | "kafka" | "java" | "checksum", string>;
+  /** The version of the earlier release, if one took part. */
+  earlier?: string | undefined;
   /** How long each section took, including the start and the warm-up of its clusters. */
   seconds: Partial<Record<Section, number>>;
   /** The error of each section that did not finish. */

@@ -1,7 +1,7 @@
 // The state of the published run: its clusters, which are started and warmed up once and then shared by the
 // sections, and the runs that alternate between them.
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Systems, startCold } from "../../../bench/both-systems.ts";
+import { type System, type Systems, startCold } from "../../../bench/both-systems.ts";
 import { type Bench, runSides } from "../../../bench/compare.ts";
 import { LoadFailure } from "../../../bench/everyday/load-client.ts";
 import { cpuSecondsOfAll } from "../../../bench/measure/machine.ts";
@@ -31,12 +31,17 @@ const settings = {
 /** Deletes the output of Streams while it is written, so that the disk does not fill. */
 const oneBrokerSettings = { ...settings, "log.retention.check.interval.ms": "1000" };
 
+/** How long a warm-up may continue beyond its minimum. Most end much sooner, as soon as their rate has settled. */
+export const settlingSeconds = 400;
+
 /** Before a run, all brokers together must use less than `share` of a core for one `sampleMs`. */
 const idle = { share: 0.3, sampleMs: 200, limitMs: 3_000 };
 
 export class Run {
   readonly results: Results;
   readonly systems: Systems;
+  /** An earlier release of Ottla, for everyday work and latency. */
+  earlier: System | null = null;
   readonly isQuick: boolean;
   readonly #bench: Bench;
   readonly #clusters = new Map<string, BenchCluster>();
@@ -79,13 +84,14 @@ export class Run {
   /** Starts the cluster at its first use, and then calls `prepare`. Kafka's variants share a cluster. */
   async side(name: Variant, brokers: number, prepare: (side: Side) => Promise<void>): Promise<Side> {
     const isKafka = name.startsWith("kafka");
-    const flush = name === "ottla" || name === "kafka flush" ? "durable" : "os";
+    const flush = name === "kafka" || name === "ottla os" ? "os" : "durable";
     const key = `${isKafka ? "kafka" : name} ${brokers}`;
     const running = this.#clusters.get(key);
     if (running !== undefined) return { name, flush, cluster: running };
     this.#bench.progress(`${name} starts ${brokers} broker(s)`);
     const options = { brokers, environment, settings: brokers === 1 ? oneBrokerSettings : settings };
-    const cluster = await startCold(this.systems[isKafka ? 1 : 0]!, flush, options);
+    const system = name === "earlier" ? this.earlier : this.systems[isKafka ? 1 : 0];
+    const cluster = await startCold(system!, flush, options);
     try {
       await prepare({ name, flush, cluster });
     } catch (error) {

@@ -11,6 +11,7 @@ import { measureDelivery } from "../../../bench/delivery/delivery.ts";
 import { fetching } from "../../../bench/fetch.ts";
 import { megabytesPerSecond } from "../../../bench/load/results.ts";
 import { runLoad, targetOf } from "../../../bench/load/run-load.ts";
+import { measureDiskSync } from "../../../bench/measure/disk-sync.ts";
 import { residentMiBOf, thisMachine } from "../../../bench/measure/machine.ts";
 import { createdAndLed } from "../../../bench/partitions.ts";
 import { type BatchName, produceOnce, produceTo, throughput } from "../../../bench/produce.ts";
@@ -22,7 +23,7 @@ import type { WarmUpWith } from "../../../bench/warm-up.ts";
 import { launcher } from "../../launch/broker-process.ts";
 import { originWithClients } from "./everyday.ts";
 import { type EverydaySection, type Section, today, type Variant } from "./results.ts";
-import type { Run, Side, WarmUpTimes } from "./run.ts";
+import { type Run, type Side, settlingSeconds, type WarmUpTimes } from "./run.ts";
 
 const batchNames: readonly BatchName[] = ["16", "64", "single"];
 const partitions = 6;
@@ -50,7 +51,7 @@ function warmProducing(run: Run, { name, cluster }: Side, replicas: number): Pro
   const isKafka = cluster.name === "kafka";
   // On two cores Kafka's rate rises so slowly that it can look settled too early.
   const leastSeconds = replicas === 1 ? 75 : 240;
-  const kafkaTimes = { leastSeconds, limitSeconds: leastSeconds + 45 };
+  const kafkaTimes = { leastSeconds, limitSeconds: leastSeconds + settlingSeconds };
   const times = { ...run.bench, warmupMs: 0, measureMs: run.isQuick ? 200 : isKafka ? 3_000 : 1_200 };
   const write = (flush: string, batches: readonly BatchName[]): Promise<number[]> =>
     withTopic(cluster, { partitions, replicas, flush }, (topic) =>
@@ -60,7 +61,7 @@ function warmProducing(run: Run, { name, cluster }: Side, replicas: number): Pro
     );
   let passes = 0;
   const title = `${name}, ${replicas === 1 ? "one broker" : "three brokers"}`;
-  return run.warmUp(title, isKafka ? kafkaTimes : { limitSeconds: 65 }, async () => {
+  return run.warmUp(title, isKafka ? kafkaTimes : { limitSeconds: settlingSeconds }, async () => {
     // flush.messages=1 adds little code, and waiting for the disk would slow the rest of the warm-up.
     if (isKafka && replicas === 3 && passes++ % 4 === 0) await write("durable", ["single"]);
     return await write("os", batchNames);
@@ -89,7 +90,7 @@ async function fetch(run: Run): Promise<void> {
   const sizesKiB = [64, 1_024];
   for (const { name, cluster } of sides) {
     const times = { ...run.bench, warmupMs: 0, measureMs: name === "kafka" ? 2_500 : 1_000 };
-    await run.warmUp(`${name}, fetching`, { limitSeconds: 130 }, () =>
+    await run.warmUp(`${name}, fetching`, { limitSeconds: settlingSeconds }, () =>
       inSequence(sizesKiB, (size) => rateOf(cluster, size, times)),
     );
   }
@@ -120,13 +121,13 @@ function warmApplication(run: Run, what: string, times: WarmUpTimes): WarmUpWith
 }
 
 async function streams(run: Run): Promise<void> {
-  const warmUp = warmApplication(run, "Streams", { limitSeconds: 100 });
+  const warmUp = warmApplication(run, "Streams", { limitSeconds: settlingSeconds });
   const shape = { records: run.isQuick ? 50_000 : 1_000_000, keys: 10_000, partitions: 4, isBuilt: true };
   await measureStreams(run.bench, await applicationClusters(run), { ...shape, warmUp });
 }
 
 async function connect(run: Run): Promise<void> {
-  const warmUp = warmApplication(run, "Connect", { limitSeconds: 100 });
+  const warmUp = warmApplication(run, "Connect", { limitSeconds: settlingSeconds });
   const shape = { lines: run.isQuick ? 50_000 : 1_000_000, command: launcher, isBuilt: true };
   await measureConnect(run.bench, await applicationClusters(run), { ...shape, warmUp });
 }
@@ -135,8 +136,9 @@ async function connect(run: Run): Promise<void> {
 const latencyRate = 500;
 
 async function latency(run: Run): Promise<void> {
-  const sides = await warmSides(run, withOs, 3);
-  const { bench } = run;
+  const sides = await warmSides(run, run.earlier ? [...withOs, "earlier"] : withOs, 3);
+  // The p99 of a shorter turn would rest on a handful of records.
+  const bench = run.isQuick ? run.bench : { ...run.bench, measureMs: 6_000 };
   const shape = { batch: "single", replicas: 3, partitions } as const;
   const load = { kind: "end-to-end", acks: -1, valueBytes: 1_024, recordsPerSecond: latencyRate } as const;
   // The brokers have served followers so far, but no consumer. A fixed rate has nothing that could settle.
@@ -147,8 +149,13 @@ async function latency(run: Run): Promise<void> {
     );
   }
   const units = { "produce p50": "ms", "produce p99": "ms", "end to end p50": "ms", "end to end p99": "ms" };
-  await run.alternate(sides, units, ({ cluster, flush }) =>
+  const measure = ({ name, cluster, flush }: Side): Promise<Record<string, number>> =>
     withTopic(cluster, { ...shape, flush }, async (topic) => {
+      if (name === "ottla") {
+        const sync = await measureDiskSync(cluster.dataFolder!, { ...bench, perSecond: latencyRate });
+        run.record("sync p50", "disk", sync.p50Ms);
+        run.record("sync p99", "disk", sync.p99Ms);
+      }
       const produced = await produceTo(bench, cluster, topic, shape, { requestsPerSecond: latencyRate });
       const consumed = await runLoad({ ...load, ...targetOf(bench, cluster, topic) });
       return {
@@ -157,8 +164,8 @@ async function latency(run: Run): Promise<void> {
         "end to end p50": consumed.waits.p50Ms,
         "end to end p99": consumed.waits.p99Ms,
       };
-    }),
-  );
+    });
+  await run.alternate(sides, units, measure, 5);
 }
 
 /** The figures for 6 partitions are those of `produce-3`. */
