@@ -68,8 +68,10 @@ export const search: DefaultTheme.LocalSearchOptions = {
       boostDocument: (id: string, term: string, stored) => {
         const isMinor = /\/api\/ottla\/kafkajs\/|\/unexported\/|\/CHANGELOG|\/internals\//.test(id);
         if (isMinor) return 0.25;
-        // The references have many short sections, which would otherwise displace the guides.
-        const weight = /\/(api\/ottla|reference\/cli)\//.test(id) ? 0.5 : 1;
+        // A search for "ACLs" should find the guide before `ottla acl`.
+        if (id.includes("/reference/cli/")) return 0.5;
+        // The reference has many short sections, which would otherwise displace the guides.
+        const weight = id.includes("/api/ottla/") ? 0.5 : 1;
         // A page that is named after the term comes first, and its top before its sections.
         const page = /([\w-]+?)s?(\.html|\/)#/.exec(id)?.[1]?.toLowerCase();
         const depth = (stored!.titles as string[]).length;

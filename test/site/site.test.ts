@@ -163,6 +163,7 @@ describe.each([1366, 375])("at %i px", (width) => {
       ["Producer", /^guide\/producer.html|classes\/Producer.html/],
       ["consumer", /^guide\/consumer.html|classes\/Consumer.html/],
       ["getting started", /^tutorial/],
+      ["ottla mirror promote", /^reference\/cli\/mirror.html#ottla-mirror-promote/],
       ["--quiet-for", /^reference\/cli\/mirror/],
       ["lingerMs", /^guide\/producer|ProducerOptions/],
     ])("finds %s", async (query, best) => {
