@@ -34,7 +34,8 @@ export default defineConfig({
       record === undefined ? [new SkipReporter(), "default"] : [new Progress(), new Recorder(record)],
     ...(record !== undefined && { allowOnly: false }),
     setupFiles: ["test/parts/set-up.ts"],
-    env: { [seedVariable]: String(testSeed) },
+    // A developer's current profile must not lead the tests to a real cluster.
+    env: { [seedVariable]: String(testSeed), OTTLA_PROFILE: "" },
     maxWorkers: 2,
     projects: [
       {

@@ -1,4 +1,5 @@
 // test: gives a page of the manual a project, a cluster and free ports, and follows it.
+import { join } from "node:path";
 import type { TestContext } from "vitest";
 import { freeFirstPort, freePort } from "../../base/real/free-ports.ts";
 import { Cluster } from "../../testing/index.ts";
@@ -37,6 +38,7 @@ export async function followPage(page: Page, packed: PackageFolder, test: TestCo
   const env = {
     KAFKA_BOOTSTRAP: bootstrap,
     OTTLA_CONNECT_URL: `http://127.0.0.1:${ports.get(8083)}`,
+    XDG_CONFIG_HOME: join(project.path, ".config"),
     SPARE_PORT: String(ports.get(9095)),
   };
   await using runner = new PageRunner(project.path, { ports, env, hasBrokers }, test.expect);

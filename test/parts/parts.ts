@@ -242,9 +242,18 @@ export const parts: readonly Part[] = [
     files: [
       "test/process/{bad-input,bench,cluster-status,endings,metrics,watch}.test.ts",
       "test/process/{advertised-address,cluster-status-problems,mirror-commands}.test.ts",
+      "test/process/{everyday-commands,send-stack}.test.ts",
     ],
     needs: ["kafka", "redis"],
     covers: ["tools/cli/", "tools/bench/", "bin/"],
+  },
+  {
+    name: "incident",
+    about: "every command that only reads, while a broker is frozen or a partition is offline",
+    files: ["test/process/incident.test.ts"],
+    needs: [],
+    covers: ["tools/cli/", "tools/operations/survey/", "client/admin/"],
+    subject: /\bincident\b/,
   },
   {
     name: "console",

@@ -78,7 +78,7 @@ export const sets: readonly { readonly name: string; readonly parts: readonly st
   },
   {
     name: "readers",
-    parts: ["pairs", "routine-work"],
+    parts: ["pairs", "routine-work", "incident"],
   },
   {
     name: "lifetime",

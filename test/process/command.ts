@@ -45,6 +45,8 @@ export interface RunningCommand extends AsyncDisposable {
   readonly pid: number;
   /** Sends SIGTERM, and resolves with the exit code. */
   stop(): Promise<number>;
+  /** Standard output and standard error so far. */
+  readonly texts: { readonly out: string; readonly err: string };
   /** The end of its output so far, for messages. */
   output(): string;
   /** Resolves at its end. */
@@ -64,6 +66,7 @@ export function runCommand(args: readonly string[]): RunningCommand {
   return {
     pid: child.pid ?? 0,
     stop,
+    texts,
     ended: closed.then((code) => ({ code, ...texts })),
     output: () => `${texts.out}${texts.err}`.slice(-2_000),
     [Symbol.asyncDispose]: async () => void (await stop()),

@@ -6,6 +6,7 @@ import { messageOf } from "../../base/message-of.ts";
 import { version } from "../../base/version.ts";
 import { examples } from "./help/examples.ts";
 import { endWithClosedOutput, endWithParent } from "./launch/end-signals.ts";
+import { announceIfDestructive } from "./options/destructive.ts";
 import { visibleText } from "./output/visible.ts";
 import { isUsageError } from "./usage-error.ts";
 
@@ -37,6 +38,7 @@ const commands: Readonly<Record<string, () => Promise<AddCommand>>> = {
   quota: async () => (await import("./security/quota.ts")).addQuotaCommands,
   security: async () => (await import("./security/security.ts")).addSecurityCommands,
   whoami: async () => (await import("./security/whoami.ts")).addWhoamiCommand,
+  profile: async () => (await import("./profiles/profile.ts")).addProfileCommands,
   console: async () => (await import("./console/command.ts")).addConsoleCommand,
   watch: async () => (await import("./watch/command.ts")).addWatchCommand,
   failover: async () => (await import("./failover/command.ts")).addFailoverCommand,
@@ -67,15 +69,17 @@ export async function commandTree(names: readonly string[] = []): Promise<Comman
   }
   for (const command of program.commands) {
     command.exitOverride();
-    addExamples(command, command.name());
+    complete(command, command.name());
   }
   return program;
 }
 
-function addExamples(command: Command, name: string): void {
+/** Adds what tables define for a command and its subcommands. */
+function complete(command: Command, name: string): void {
+  announceIfDestructive(command, name);
   const lines = examples[name];
   if (lines !== undefined) command.addHelpText("after", `\nExamples:\n  ${lines.join("\n  ")}`);
-  for (const one of command.commands) addExamples(one, `${name} ${one.name()}`);
+  for (const one of command.commands) complete(one, `${name} ${one.name()}`);
 }
 
 /** If fewer columns remain, a description is printed below its option instead of beside it. */

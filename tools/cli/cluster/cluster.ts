@@ -2,8 +2,9 @@
 // downgrade | log-dirs`.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import type { Admin, FeatureDescription } from "../../../client/index.ts";
+import type { Admin, FeatureDescription, LogDirDescription } from "../../../client/index.ts";
 import { parseBootstrap } from "../../../client/options/connection-options.ts";
+import type { QuickLook } from "../incident/quick-look.ts";
 import {
   adminAction,
   type ConnectionFlags,
@@ -47,7 +48,7 @@ export function addClusterCommands(program: Command): void {
   addFeatureCommands(cluster);
   withCluster(cluster.command("log-dirs"))
     .description("show the brokers' log directories")
-    .action(adminAction(logDirs));
+    .action(adminAction(logDirs, partialLogDirs));
 }
 
 interface ElectOptions extends ConnectionFlags {
@@ -137,6 +138,14 @@ async function removeVoter(admin: Admin, id: number, options: ConnectionFlags): 
 async function logDirs(admin: Admin, options: ConnectionFlags): Promise<void> {
   const found = await admin.describeLogDirs();
   if (options.json) return printJson(found.map((one) => ({ ...one, error: one.error?.errorName ?? null })));
+  print(logDirTable(found));
+}
+
+async function partialLogDirs(look: QuickLook): Promise<string> {
+  return logDirTable(await look.byBroker("log directories", (id) => look.admin.describeLogDirs([id])));
+}
+
+function logDirTable(found: readonly LogDirDescription[]): string {
   const rows = found.map((one) => [
     one.brokerId,
     one.path,
@@ -145,7 +154,7 @@ async function logDirs(admin: Admin, options: ConnectionFlags): Promise<void> {
     one.replicas.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
     one.usableBytes,
   ]);
-  print(table(["broker", "directory", "state", "replicas", "bytes", "free"], rows));
+  return table(["broker", "directory", "state", "replicas", "bytes", "free"], rows);
 }
 
 async function quorum(admin: Admin, options: ConnectionFlags): Promise<void> {
@@ -180,7 +189,7 @@ const transactionFeature = "transaction.version";
 function addFeatureCommands(cluster: Command): void {
   withCluster(cluster.command("features"))
     .description("show the cluster's metadata.version and the levels that each broker supports")
-    .action(adminAction(features));
+    .action(adminAction(features, partialFeatures));
   withLevel(cluster.command("upgrade"), "the highest that every broker supports")
     .description("raise metadata.version once every node is upgraded; older releases can then no longer join")
     .action((options: LevelOptions) => change("upgrade", options));
@@ -203,25 +212,33 @@ interface BrokerLevels extends FeatureDescription {
 
 async function levelsOf(admin: Admin): Promise<BrokerLevels[]> {
   const { brokers } = await admin.describeCluster();
-  return await Promise.all(
-    brokers.map(async ({ id: broker }) => {
-      const all = await admin.describeFeatures(broker);
-      const found = all.find(({ name }) => name === feature);
-      // Builds before 0.1 do not report the feature.
-      const unsaid = { name: feature, supportedMin: 1, supportedMax: 1, finalized: null };
-      return { broker, ...(found ?? unsaid), features: all };
-    }),
-  );
+  return await Promise.all(brokers.map(({ id }) => levelsAt(admin, id)));
+}
+
+async function levelsAt(admin: Admin, broker: number): Promise<BrokerLevels> {
+  const all = await admin.describeFeatures(broker);
+  const found = all.find(({ name }) => name === feature);
+  // Builds before 0.1 do not report the feature.
+  const unsaid = { name: feature, supportedMin: 1, supportedMax: 1, finalized: null };
+  return { broker, ...(found ?? unsaid), features: all };
 }
 
 async function features(admin: Admin, options: ConnectionFlags): Promise<void> {
   const levels = await levelsOf(admin);
   if (options.json) return printJson(levels);
+  print(levelTable(levels));
+}
+
+async function partialFeatures(look: QuickLook): Promise<string> {
+  return levelTable(await look.byBroker("features", async (id) => [await levelsAt(look.admin, id)]));
+}
+
+function levelTable(levels: readonly BrokerLevels[]): string {
   const rows = levels.map((one) => {
     const protocol = one.features.find(({ name }) => name === transactionFeature)?.finalized ?? null;
     return [one.broker, one.finalized, one.supportedMin, one.supportedMax, protocol];
   });
-  print(table(["broker", feature, "knows from", "to", transactionFeature], rows));
+  return table(["broker", feature, "knows from", "to", transactionFeature], rows);
 }
 
 async function change(kind: "upgrade" | "downgrade", options: LevelOptions): Promise<void> {

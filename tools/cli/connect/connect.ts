@@ -134,7 +134,9 @@ interface WorkerOptions extends Partial<ConnectionFlags> {
 }
 
 function withWorker(command: Command): Command {
-  return withConnection(command, bootstrapOption())
+  const namesCluster = ({ worker, set }: WorkerOptions): boolean =>
+    worker !== undefined || set?.["bootstrap.servers"] !== undefined;
+  return withConnection(command, bootstrapOption(), namesCluster)
     .option("--worker <file>", "a worker.properties file in Kafka Connect's format")
     .option("--set <name=value>", "a worker setting; may be repeated", configSetting)
     .option("--connectors <module>", "a module with your own connectors; may be repeated", repeated);

@@ -8,7 +8,11 @@ import type { ConsoleFlags } from "./run.ts";
 
 export function addConsoleCommand(program: Command): void {
   const bootstrap = bootstrapOption("brokers to connect to first (default: 127.0.0.1:9092)");
-  withWorkerLogin(withHttpAccess(withRegistry(withConnection(program.command("console"), bootstrap))))
+  withWorkerLogin(
+    withHttpAccess(
+      withRegistry(withConnection(program.command("console"), bootstrap, ({ data }) => data !== undefined)),
+    ),
+  )
     .description("serve the web console for an Ottla or Apache Kafka cluster")
     .addOption(
       new Option("--listen <host:port>", "where to serve the console; port 0 picks a free one")

@@ -4,8 +4,10 @@ import type { Command } from "commander";
 import { forEachAtOnce } from "../../../base/for-each-at-once.ts";
 import { pause } from "../../../base/real/pause.ts";
 import { untilAborted } from "../../../base/with-timeout.ts";
-import type { Admin, GroupDescription, GroupLag, PartitionLag } from "../../../client/index.ts";
+import type { Admin, GroupDescription, GroupLag, GroupListing, PartitionLag } from "../../../client/index.ts";
 import type { LetterCount } from "../../operations/dead-letters/backlog.ts";
+import type { QuickLook } from "../incident/quick-look.ts";
+import { StopRequest } from "../launch/end-signals.ts";
 import {
   adminAction,
   type ConnectionFlags,
@@ -13,6 +15,7 @@ import {
   withAdmin,
   withCluster,
 } from "../options/options.ts";
+import { lowerBound, warnOfMissingCoordinators, warnOfUnknownLag } from "../output/gaps.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
 import { deadLetterLine, deadLettersOf } from "./dead-letters.ts";
@@ -27,15 +30,13 @@ export function addGroupLagCommand(group: Command): void {
     .argument("[group...]", "groups to show by partition (default: one line for each group)", groupNames)
     .description("show consumer lag")
     .option("--watch <seconds>", "repeat at this interval until Ctrl-C", wholeNumber(1, 86_400))
-    .action(adminAction(lag));
+    .action(adminAction(lag, partialLag));
 }
 
 async function lag(admin: Admin, groups: string[], options: LagOptions): Promise<void> {
   const { watch } = options;
   if (watch === undefined) return show(await lookUpLags(admin, groups), groups.length > 0, options);
-  const stop = new AbortController();
-  process.once("SIGINT", () => stop.abort());
-  process.once("SIGTERM", () => stop.abort());
+  using stop = new StopRequest();
   while (!stop.signal.aborted) {
     try {
       const found = await untilAborted(stop.signal, lookUpLags(admin, groups), () => null);
@@ -52,20 +53,33 @@ async function lag(admin: Admin, groups: string[], options: LagOptions): Promise
 async function lookUpLags(admin: Admin, groups: readonly string[]): Promise<GroupLag[]> {
   if (groups.length > 0) return await admin.groupLags(groups);
   const all = await admin.listGroups();
-  const ofConsumers = all.filter(({ type, protocolType }) => {
+  await warnOfMissingCoordinators(admin, "groups");
+  // A group can be deleted after it was listed.
+  return await admin.groupLags(consumerGroupIds(all), { skipMissing: true });
+}
+
+function consumerGroupIds(groups: readonly GroupListing[]): string[] {
+  const ofConsumers = groups.filter(({ type, protocolType }) => {
     const isConsumers = protocolType === "consumer" || protocolType === "";
     return type === "share" || ((type === "classic" || type === "consumer") && isConsumers);
   });
-  // A group can be deleted after it was listed.
-  return await admin.groupLags(
-    ofConsumers.map(({ groupId }) => groupId),
-    { skipMissing: true },
-  );
+  return ofConsumers.map(({ groupId }) => groupId);
+}
+
+export async function partialLag(look: QuickLook, groups: string[]): Promise<string> {
+  if (groups.length > 0) return (await look.lags(groups)).map(partitionsText).join("\n");
+  return lagSummary(await look.lags(consumerGroupIds(await look.groups())));
+}
+
+function warnOfUnavailable(lags: readonly (GroupLag | null)[]): void {
+  const partitions = lags.flatMap((one) => one?.unavailable ?? []);
+  warnOfUnknownLag(partitions.map(({ topic, partition }) => `${topic}-${partition}`));
 }
 
 function show(lags: readonly GroupLag[], isByPartition: boolean, options: LagOptions): void {
   const time = new Date().toISOString();
   const isRepeated = options.watch !== undefined;
+  warnOfUnavailable(lags);
   if (options.json && isRepeated) print(jsonText({ time, groups: lags }));
   else if (options.json) printJson(lags);
   else {
@@ -74,9 +88,10 @@ function show(lags: readonly GroupLag[], isByPartition: boolean, options: LagOpt
   }
 }
 
-function partitionsText({ groupId, group, lag: sum, partitions }: GroupLag): string {
+function partitionsText(lag: GroupLag): string {
+  const { groupId, group, partitions } = lag;
   const title = group === null ? `group ${visible(groupId)}` : stateLine(group);
-  return `${title}  lag ${lagText(sum, partitions)}\n${lagTable(partitions)}`;
+  return `${title}  lag ${totalText(lag)}\n${lagTable(partitions)}`;
 }
 
 function isTransient(error: unknown): error is Error {
@@ -115,8 +130,11 @@ async function describeGroups(groups: string[], options: DescribeOptions): Promi
     members: isAll || options.members === true,
     offsets: isAll || options.offsets === true,
   };
-  await withAdmin(options, async (admin) => {
+  const partial = async (look: QuickLook): Promise<string> =>
+    (await look.lags(groups)).flatMap((lag) => toText({ ...lag, lag }, shows)).join("\n");
+  const describe = async (admin: Admin): Promise<void> => {
     const found = await lookUpGroups(admin, groups, shows.offsets);
+    warnOfUnavailable(found.map(({ lag }) => lag));
     await forEachAtOnce(found, 8, async (one) => {
       if (one.lag === null) return;
       one.deadLetters = await deadLettersOf(admin, options, one.lag).catch((error: Error) => {
@@ -126,7 +144,8 @@ async function describeGroups(groups: string[], options: DescribeOptions): Promi
     });
     if (options.json) return printJson(found.map((one) => toJson(one, shows)));
     for (const one of found) print(toText(one, shows).join("\n"));
-  });
+  };
+  await withAdmin(options, describe, partial);
 }
 
 async function lookUpGroups(admin: Admin, groups: string[], wantsLag: boolean): Promise<Described[]> {
@@ -158,6 +177,7 @@ function toJson({ groupId, group, lag, deadLetters }: Described, shows: Shows): 
     ...state,
     ...(shows.members ? { members } : {}),
     ...(shows.offsets && lag !== null ? { lag: lag.lag, partitions: lag.partitions } : {}),
+    ...(lag?.unavailable && { unavailable: lag.unavailable }),
     ...(lag?.delivery && { delivery: lag.delivery }),
     ...(deadLetters?.length ? { deadLetters } : {}),
   };
@@ -192,10 +212,13 @@ export function memberTable({ members }: GroupDescription): string {
   return table(["member", "client", "host", "instance", "partitions", "reads"], rows);
 }
 
+function totalText({ lag, partitions, unavailable }: GroupLag): string | number {
+  return unavailable ? lowerBound(lag) : lagText(lag, partitions);
+}
+
 /** Lag without a commit is marked, because a consumer that started at the end has less to read. */
 function lagText(total: number, partitions: readonly PartitionLag[]): string | number {
-  if (partitions.some((one) => one.delivery && one.lag < 0))
-    return total === 0 ? "unknown" : `at least ${total}`;
+  if (partitions.some((one) => one.delivery && one.lag < 0)) return lowerBound(total);
   const part = partitions.reduce((sum, one) => sum + (one.committed < 0 ? Math.max(0, one.lag) : 0), 0);
   if (part === 0) return total;
   return part === total ? `${total} (no commit)` : `${total} (${part} with no commit)`;
@@ -250,15 +273,19 @@ function deliveryTable(partitions: readonly PartitionLag[]): string {
 
 export function lagSummary(lags: readonly GroupLag[]): string {
   const shown = lags.some(({ delivery }) => delivery) ? counts : [];
-  const rows = lags.map(({ groupId, group, partitions, lag, delivery }) => [
-    groupId,
-    group?.state ?? null,
-    group?.members.length ?? 0,
-    partitions.length,
-    lagText(lag, partitions),
-    known(Math.max(delivery ? -1 : 0, ...partitions.map((one) => one.lag))),
-    ...shown.map((name) => delivery?.[name] ?? null),
-  ]);
+  const rows = lags.map((lag) => {
+    const { groupId, group, partitions, delivery, unavailable } = lag;
+    const largest = known(Math.max(delivery ? -1 : 0, ...partitions.map((one) => one.lag)));
+    return [
+      groupId,
+      group?.state ?? null,
+      group?.members.length ?? 0,
+      partitions.length,
+      totalText(lag),
+      unavailable && !delivery ? lowerBound(largest ?? 0) : largest,
+      ...shown.map((name) => delivery?.[name] ?? null),
+    ];
+  });
   const problems = lags.flatMap(({ groupId, delivery }) =>
     delivery?.problem ? [visible(`problem in group ${groupId}, ${delivery.problem}`)] : [],
   );

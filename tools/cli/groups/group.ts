@@ -1,9 +1,10 @@
 // `ottla group list | delete | delete-offsets | remove-members`. The other subcommands are in
 // group-lag.ts, group-reset.ts and dead-letters.ts.
 import type { Command } from "commander";
-import type { Admin, GroupState, GroupType, MemberName } from "../../../client/index.ts";
+import type { Admin, GroupListing, GroupState, GroupType, MemberName } from "../../../client/index.ts";
 import { currentOffsets, listPartitions } from "../../operations/reset/look-up.ts";
 import type { TopicPartitions } from "../../operations/reset/plan.ts";
+import type { QuickLook } from "../incident/quick-look.ts";
 import {
   adminAction,
   type ConnectionFlags,
@@ -12,6 +13,7 @@ import {
   withAdmin,
   withCluster,
 } from "../options/options.ts";
+import { warnOfMissingCoordinators } from "../output/gaps.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import { addGroupRedriveCommand } from "./dead-letters.ts";
@@ -46,7 +48,7 @@ export function addGroupCommands(program: Command): void {
     .description("list all groups")
     .option("--state <state>", "only groups in this state; may be repeated", oneOf(states))
     .option("--type <type>", "only groups of this type: classic, consumer, share or streams", oneOf(types))
-    .action(adminAction(list));
+    .action(adminAction(list, partialList));
   addGroupDescribeCommand(group);
   addGroupLagCommand(group);
   addGroupResetCommands(group);
@@ -69,10 +71,21 @@ async function list(admin: Admin, options: ListOptions): Promise<void> {
     ...(state === undefined ? {} : { states: state }),
     ...(type === undefined ? {} : { types: type }),
   });
+  await warnOfMissingCoordinators(admin, "groups");
   if (options.json) return printJson(groups);
   if (groups.length === 0) progress("no groups found");
+  print(groupTable(groups));
+}
+
+async function partialList(look: QuickLook, { state, type }: ListOptions): Promise<string> {
+  const isWanted = (one: GroupListing): boolean =>
+    (state?.includes(one.state) ?? true) && (type?.includes(one.type) ?? true);
+  return groupTable((await look.groups()).filter(isWanted));
+}
+
+function groupTable(groups: readonly GroupListing[]): string {
   const rows = groups.map((one) => [one.groupId, one.type, one.state, one.protocolType, one.coordinatorId]);
-  print(table(["group", "type", "state", "protocol", "coordinator"], rows));
+  return table(["group", "type", "state", "protocol", "coordinator"], rows);
 }
 
 async function deleteGroups(admin: Admin, groups: string[], options: ConnectionFlags): Promise<void> {

@@ -12,6 +12,13 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     "ottla console --read-only --listen 0.0.0.0:9095",
   ],
   whoami: ["ottla whoami", "ottla whoami --json"],
+  "profile set": [
+    "ottla profile set local --bootstrap 127.0.0.1:9092",
+    "ottla profile set prod --bootstrap kafka-1:9093 --command-config prod.properties",
+  ],
+  "profile use": ["ottla profile use prod", "ottla profile use --none"],
+  "profile list": ["ottla profile list"],
+  "profile delete": ["ottla profile delete prod"],
   "kafkajs pack": ["ottla kafkajs pack", "ottla kafkajs pack --for ottla-client --out vendor/kafkajs.tgz"],
   completion: [
     "source <(ottla completion bash)    # in ~/.bashrc",
@@ -97,6 +104,8 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   ],
   consume: [
     "ottla consume orders --from-beginning",
+    "ottla consume orders --last 10",
+    "ottla consume orders --from-time 1h --to-end",
     "ottla consume orders --group billing",
     "ottla consume orders --from-beginning --to-end --where 'key = gregor and .total > 100'",
     "ottla consume orders --from-time 2026-01-01 --to-end --json",

@@ -36,6 +36,39 @@ export class EndSignals implements Disposable {
   }
 }
 
+/** How long a command may take to finish after Ctrl-C. It is ample, unless a broker does not respond. */
+const finishMs = 3_000;
+
+/** For a command that runs until it is stopped. The first Ctrl-C ends it, even if it waits for a broker. */
+export class StopRequest extends AbortController implements Disposable {
+  #isFinished = false;
+  readonly #consequence: string;
+  readonly #onTerminate = (): void => this.abort();
+  readonly #onInterrupt = (): void => {
+    this.abort();
+    setTimeout(() => this.#giveUp(), finishMs).unref();
+  };
+
+  /** `consequence` is printed if the command has not been disposed of in time. */
+  constructor(consequence = "") {
+    super();
+    this.#consequence = consequence;
+    process.once("SIGTERM", this.#onTerminate).once("SIGINT", this.#onInterrupt);
+  }
+
+  #giveUp(): void {
+    if (this.#isFinished) process.exit();
+    if (this.#consequence !== "") process.stderr.write(`ottla: ${this.#consequence}\n`);
+    process.exit(interruptedCode);
+  }
+
+  [Symbol.dispose](): void {
+    this.#isFinished = true;
+    process.off("SIGTERM", this.#onTerminate).off("SIGINT", this.#onInterrupt);
+    this.abort();
+  }
+}
+
 /** The value of OTTLA_CHILD in a process that `startCommand` has started. */
 export const childCommandMark = "command";
 

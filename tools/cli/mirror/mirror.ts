@@ -2,12 +2,13 @@
 // only read; run.ts copies, and take-over.ts ends or repairs a mirror.
 import type { Command } from "commander";
 import { type Comparison, compareTopic, differenceText } from "../../operations/mirror/compare.ts";
-import { someOf } from "../../operations/mirror/ends.ts";
+import { type MirrorEnds, someOf } from "../../operations/mirror/ends.ts";
 import { describeMirrors } from "../../operations/mirror/mirror-calls.ts";
 import { type MirrorPlan, planMirror } from "../../operations/mirror/plan.ts";
 import { named } from "../../operations/mirror/selection.ts";
 import { summaryOf } from "../../operations/mirror/summary.ts";
 import { surveyTopics } from "../../operations/mirror/survey.ts";
+import { reportIfSlow } from "../incident/slow-command.ts";
 import { type ConnectionFlags, withCluster } from "../options/options.ts";
 import { bytesText, countText } from "../output/amounts.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
@@ -43,8 +44,16 @@ export function addMirrorCommands(program: Command): void {
   addTakeOverCommands(mirror);
 }
 
+function readEnds<T>(flags: SourceFlags, work: (ends: MirrorEnds) => Promise<T>): Promise<T> {
+  return withEnds(flags, async (ends) => {
+    using _ofSource = reportIfSlow(ends.source.settings);
+    using _ofTarget = reportIfSlow(ends.target.settings);
+    return await work(ends);
+  });
+}
+
 async function plan(flags: SelectionFlags): Promise<void> {
-  const planned = await withEnds(flags, (ends) => planMirror(ends, selectionOf(flags)));
+  const planned = await readEnds(flags, (ends) => planMirror(ends, selectionOf(flags)));
   if (flags.json) printJson(planned);
   else print(planText(planned));
   if (planned.conflicts.length > 0) process.exitCode = 1;
@@ -90,7 +99,10 @@ function planText(planned: MirrorPlan): string {
 }
 
 async function describe(flags: ConnectionFlags): Promise<void> {
-  const mirrors = await withTarget(flags, (target) => describeMirrors(target));
+  const mirrors = await withTarget(flags, async (target) => {
+    using _report = reportIfSlow(target.settings);
+    return await describeMirrors(target);
+  });
   const { topics, nowMs } = mirrors;
   const { problems, notes } = summaryOf(mirrors);
   if (problems.length > 0) process.exitCode = 1;
@@ -112,7 +124,7 @@ async function describe(flags: ConnectionFlags): Promise<void> {
 async function verify(names: string[], flags: SourceFlags): Promise<void> {
   const partitions: Comparison[] = [];
   const differences: string[] = [];
-  await withEnds(flags, async (ends) => {
+  await readEnds(flags, async (ends) => {
     const survey = await surveyTopics(ends, () => true);
     const known = survey.topics.filter(({ action }) => ["copy", "failed", "moved"].includes(action));
     const report = shareReporter();

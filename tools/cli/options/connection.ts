@@ -2,6 +2,7 @@
 // the whole result to its clients and raw connections, so a new connection flag is added only in this file.
 import { type Command, Option } from "commander";
 import { type ConnectionConfig, pickConnection } from "../../../client/options/connection-options.ts";
+import { type NamesCluster, withProfile } from "../profiles/profile-flag.ts";
 import { type RegistryFlags, registryOf } from "./registry-flags.ts";
 import {
   addSecurityFlags,
@@ -21,9 +22,20 @@ export function bootstrapOption(description = "brokers to connect to first"): Op
   return new Option("--bootstrap <host:port,...>", description).env("KAFKA_BOOTSTRAP");
 }
 
-/** Adds the connection flags. Commands differ in the description and default of --bootstrap. */
-export function withConnection(command: Command, bootstrap: Option): Command {
-  return addSecurityFlags(command.addOption(bootstrap));
+/** Kafka's own tools call the flag --bootstrap-server. */
+export function withKafkaSpelling(bootstrap: Option): Option {
+  bootstrap.short = "--bootstrap-server";
+  bootstrap.description += " (also --bootstrap-server)";
+  return bootstrap;
+}
+
+/**
+ * Adds the connection flags. Commands differ in the description and default of --bootstrap, and in their
+ * other ways to name a cluster, such as a data folder.
+ */
+export function withConnection(command: Command, bootstrap: Option, namesCluster?: NamesCluster): Command {
+  command.addOption(withKafkaSpelling(bootstrap));
+  return addSecurityFlags(withProfile(command, bootstrap, namesCluster));
 }
 
 /**

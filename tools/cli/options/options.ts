@@ -5,6 +5,8 @@ import { editDistance } from "../../../base/nearest-name.ts";
 import type { LogFields } from "../../../base/ports/log.ts";
 import type { Admin, AdminOptions, ClientEvent } from "../../../client/index.ts";
 import { parseDuration } from "../../operations/reset/duration.ts";
+import type { QuickLook } from "../incident/quick-look.ts";
+import { type PartialAnswer, reportIfSlow } from "../incident/slow-command.ts";
 import { parseBytes } from "../output/amounts.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
@@ -148,6 +150,10 @@ export async function checkLogin(options: ConnectionFlags): Promise<void> {
 /** Also waits for an active controller. */
 export async function reachController(options: ConnectionFlags): Promise<void> {
   await reachCluster(options);
+  await awaitController(options);
+}
+
+async function awaitController(options: ConnectionFlags): Promise<void> {
   const { waitForController, env } = await loadWaits();
   await waitForController(env, connectionOf(options), (options.wait ?? 0) * 1_000);
 }
@@ -167,17 +173,30 @@ async function loadWaits() {
  * Runs `work` with an admin client and closes it afterwards. Rejects within seconds if no controller is
  * active.
  */
-export async function withAdmin<T>(options: ConnectionFlags, work: (admin: Admin) => Promise<T>): Promise<T> {
-  await reachController(options);
+export async function withAdmin<T>(
+  options: ConnectionFlags,
+  work: (admin: Admin) => Promise<T>,
+  partial?: PartialAnswer,
+): Promise<T> {
+  await reachCluster(options);
+  // With --wait, a cluster without a controller is still starting.
+  if (options.wait !== undefined) await awaitController(options);
+  using _report = reportIfSlow(connectionOf(options), partial);
+  if (options.wait === undefined) await awaitController(options);
   return await connected(options, work);
 }
 
-/** The action of a command that runs entirely in `withAdmin`. `work` also gets its arguments and options. */
+/**
+ * The action of a command that runs entirely in `withAdmin`. `work` and `partial` also get its arguments and
+ * options.
+ */
 export function adminAction<Args extends unknown[]>(
   work: (admin: Admin, ...args: Args) => Promise<void>,
+  partial?: NoInfer<(look: QuickLook, ...args: Args) => Promise<string>>,
 ): (this: Command, ...args: Args) => Promise<void> {
   return function (...args) {
-    return withAdmin(this.opts<ConnectionFlags>(), (admin) => work(admin, ...args));
+    const options = this.opts<ConnectionFlags>();
+    return withAdmin(options, (admin) => work(admin, ...args), partial && ((look) => partial(look, ...args)));
   };
 }
 
@@ -190,6 +209,7 @@ export async function withReader<T>(
   work: (admin: Admin) => Promise<T>,
 ): Promise<T> {
   await reachCluster(options);
+  using _report = reportIfSlow(connectionOf(options));
   try {
     return await connected(options, work, { apiTimeoutMs: readerMs });
   } catch (error) {

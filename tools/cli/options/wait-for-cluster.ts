@@ -23,6 +23,7 @@ import {
   silentText,
   withAddress,
 } from "../../operations/status/cluster-problems.ts";
+import { firstToAnswer } from "../../operations/status/first-to-answer.ts";
 import { missingVotersText } from "../../operations/status/missing-voters.ts";
 import {
   checkReachability,
@@ -91,11 +92,8 @@ async function failuresAt(
 ): Promise<readonly Failure[] | null> {
   const addresses = parseBootstrap(config.bootstrap);
   const settings = probeSettings(config, timeoutMs);
-  const attempts = addresses.map(async (address) => {
-    await (await Connection.open(env, address, settings)).closeCheckingLogin();
-  });
   try {
-    await Promise.any(attempts);
+    await firstToAnswer(env, addresses, { settings, headStartMs: 0 }, (one) => one.closeCheckingLogin());
     return null;
   } catch (error) {
     const { errors } = error as AggregateError;

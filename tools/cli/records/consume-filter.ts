@@ -48,6 +48,12 @@ export function withFilter(command: Command): Command {
 /** Null for a record that does not match. One call at a time; it rejects if the signal aborts meanwhile. */
 export type Printer = (record: ConsumerRecord) => Output | null | Promise<Output | null>;
 
+export interface Destination {
+  readonly printer: Printer;
+  /** Aborts when the user or the reader of the output wants no more. */
+  readonly signal: AbortSignal;
+}
+
 /** Throws UsageError. Connects when a record needs the registry, until `signal` aborts. */
 export async function printerOf(
   flags: FilterFlags,

@@ -20,6 +20,8 @@ it("wrong usage is refused, and says what is wrong", async () => {
     [["a", "--group", "g", "--to-end"], "(change them with ottla group reset)"],
     [["a", "--group", "g", "--in-order"], "--in-order cannot be combined with --group"],
     [["a", "--from-offset", "5"], "--from-offset needs --partition"],
+    [["a", "--last", "5", "--from-beginning"], "--from-beginning cannot be combined with --last"],
+    [["a", "--from-time", "soon"], "nor an age such as 1h"],
     [["a", "--to-end", "--to-time", "5"], "use only one of --to-end"],
     [["a", "--from-time", "9", "--to-time", "5"], "the range ends before it begins"],
     [["a", "--where", "key = a b"], "needs quotes\n  key = a b\n          ^"],

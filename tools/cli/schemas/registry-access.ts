@@ -2,6 +2,7 @@
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { hasClientCode } from "../../../client/errors.ts";
 import { openSchemaCache, type SchemaCache } from "../../../client/schemas/schema-cache.ts";
+import { reportIfSlow } from "../incident/slow-command.ts";
 import { connectionOf } from "../options/connection.ts";
 import { type ConnectionFlags, reachCluster } from "../options/options.ts";
 import { ClusterFailure } from "../usage-error.ts";
@@ -15,6 +16,7 @@ export async function usingRegistry<T>(
   work: (registry: SchemaCache) => Promise<T>,
 ): Promise<T> {
   if (!options.schemaRegistry) await reachCluster(options);
+  using _report = options.schemaRegistry ? null : reportIfSlow(connectionOf(options));
   const away = Promise.withResolvers<never>();
   using registry = openSchemaCache(realClientEnv(), {
     ...connectionOf(options),

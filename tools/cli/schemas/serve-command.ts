@@ -3,11 +3,11 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { collect, listenAddress } from "../console/command.ts";
 import { bootstrapOption, withConnection } from "../options/connection.ts";
 import { wholeNumber } from "../options/options.ts";
+import { UsageError } from "../usage-error.ts";
 import type { ServeFlags } from "./serve.ts";
 
 export function addSchemasServeCommand(schemas: Command): void {
-  const bootstrap = bootstrapOption().makeOptionMandatory();
-  const command = withConnection(schemas.command("serve"), bootstrap)
+  const command = withConnection(schemas.command("serve"), bootstrapOption())
     .description("run a schema registry for an Apache Kafka or Ottla cluster")
     .addOption(
       new Option("--listen <host:port>", "where to serve the REST API; port 0 picks a free one")
@@ -19,7 +19,11 @@ export function addSchemasServeCommand(schemas: Command): void {
     .option("--topic <name>", "the topic that stores the schemas", "_schemas")
     .option("--group <id>", "the group in which the nodes choose their writer", "schema-registry")
     .option("--replication-factor <n>", "for a new topic (default: up to 3)", wholeNumber(1, 32_767))
-    .action(async (flags: ServeFlags) => (await import("./serve.ts")).serve(flags));
+    .action(async (flags: ServeFlags) => {
+      if (flags.bootstrap === undefined)
+        throw new UsageError("name the cluster with --bootstrap or --profile");
+      await (await import("./serve.ts")).serve(flags);
+    });
   const security = [
     new Option("--listen-cert <file>", "serve HTTPS, with this PEM certificate"),
     new Option("--listen-key <file>", "that certificate's PEM key"),

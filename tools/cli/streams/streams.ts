@@ -4,10 +4,13 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { pause } from "../../../base/real/pause.ts";
 import { typedCommand } from "../../../base/shell-command.ts";
+import { untilAborted } from "../../../base/with-timeout.ts";
 import type { Admin } from "../../../client/index.ts";
 import type { ApplicationSummary } from "../../../streams/inspect/application.ts";
 import type { KeptTopic } from "../../../streams/inspect/reset.ts";
+import { partialLag } from "../groups/group-lag.ts";
 import { timeIn } from "../groups/reset-target.ts";
+import { StopRequest } from "../launch/end-signals.ts";
 import { connectionArguments, connectionOf } from "../options/connection.ts";
 import {
   adminAction,
@@ -20,6 +23,7 @@ import {
   withCluster,
   withExecute,
 } from "../options/options.ts";
+import { lowerBound, warnOfUnknownLag } from "../output/gaps.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { jsonText, visible, visibleText } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
@@ -29,7 +33,7 @@ export function addStreamsCommands(program: Command): void {
   withCluster(streams.command("describe"))
     .argument("<application>", "the id that the program passes to `new Streams(...)`")
     .description("show the sub-topologies, operators, instances and tasks, with their lag")
-    .action(adminAction(describe));
+    .action(adminAction(describe, (look, application) => partialLag(look, [application])));
   withCluster(streams.command("top"))
     .argument("<application>", "the application id")
     .description("show the rate and lag of each task until Ctrl-C")
@@ -86,13 +90,14 @@ function instanceTable({ instances }: ApplicationSummary): string {
 
 async function describe(admin: Admin, application: string, options: ConnectionFlags): Promise<void> {
   const found = await describeApplication(admin, application);
+  warnOfUnknownLag(found.tasks.flatMap(({ unavailable = [] }) => unavailable));
   if (options.json) return printJson(found);
-  const rows = found.tasks.map(({ task, topics, instance, committed, lag }) => [
+  const rows = found.tasks.map(({ task, topics, instance, committed, lag, unavailable }) => [
     task,
     topics.join(", "),
     instance,
     committed,
-    lag,
+    unavailable ? lowerBound(lag) : lag,
   ]);
   const sections = [
     `application ${visible(application)}  ${found.state}`,
@@ -111,14 +116,13 @@ interface TopOptions extends ConnectionFlags {
 const keyOf = ({ task, topics }: Pick<ShownTask, "task" | "topics">): string => `${task} ${topics}`;
 
 async function top(application: string, options: TopOptions): Promise<void> {
-  const stop = new AbortController();
-  process.once("SIGINT", () => stop.abort());
-  process.once("SIGTERM", () => stop.abort());
-  await withAdmin(options, async (admin) => {
+  using stop = new StopRequest();
+  const repeat = async (admin: Admin): Promise<void> => {
     let before = new Map<string, number>();
     let beforeMs = performance.now();
     while (!stop.signal.aborted) {
-      const found = await describeApplication(admin, application);
+      const found = await untilAborted(stop.signal, describeApplication(admin, application));
+      if (found === undefined) return;
       const seconds = (performance.now() - beforeMs) / 1_000;
       const tasks = found.tasks.map((task) => {
         const last = before.get(keyOf(task));
@@ -130,7 +134,8 @@ async function top(application: string, options: TopOptions): Promise<void> {
       show(found, tasks, options.json === true);
       await pause(options.every * 1_000, stop.signal);
     }
-  });
+  };
+  await withAdmin(options, repeat, (look) => partialLag(look, [application]));
 }
 
 type ShownTask = ApplicationSummary["tasks"][number] & { readonly perSecond: number | null };
@@ -141,6 +146,8 @@ function show(
   isJson: boolean,
 ): void {
   const time = new Date().toISOString();
+  const missing = tasks.flatMap(({ unavailable = [] }) => unavailable);
+  warnOfUnknownLag(missing);
   if (isJson) {
     print(jsonText({ time, application, state, tasks }));
     return;
@@ -150,15 +157,15 @@ function show(
   const count =
     instances.length === 0 && state.endsWith("Rebalance") ? "" : `  ${instances.length} instances`;
   const title = `${time}  ${visible(application)}  ${state}${count}`;
-  const rows = tasks.map(({ task, topics, instance, perSecond, lag: own }) => [
+  const rows = tasks.map(({ task, topics, instance, perSecond, lag: own, unavailable }) => [
     task,
     topics.join(", "),
     instance,
     perSecond,
-    own,
+    unavailable ? lowerBound(own) : own,
   ]);
   const shown = table(["task", "topics", "instance", "records/s", "lag"], rows);
-  print(`${title}  ${sum} records/s  lag ${lag}\n${shown}\n`);
+  print(`${title}  ${sum} records/s  lag ${missing.length > 0 ? lowerBound(lag) : lag}\n${shown}\n`);
 }
 
 interface SkipOptions extends ExecuteOptions {

@@ -35,31 +35,6 @@ async function asking<T>(
   }
 }
 
-/** By topic and partition. A topic that is not known to be tiered is left out. */
-export async function describeTiers(
-  topics: readonly TopicDescription[],
-  flags: ConnectionFlags,
-): Promise<Map<string, Map<number, PartitionTier>>> {
-  const { tiersOf } = await import("../../operations/status/tiers.ts");
-  const all = topics.flatMap(({ name: topic, partitions }) => partitions.map((one) => ({ ...one, topic })));
-  const tiers = (await asking(flags, (calls, env) => tiersOf(env, calls, all))) ?? [];
-  return new Map(
-    [...Map.groupBy(tiers, ({ topic }) => topic)].map(([name, some]) => [
-      name,
-      new Map(some.map((one) => [one.partition, one])),
-    ]),
-  );
-}
-
-export function withTiers(topic: TopicDescription, tiers: Map<number, PartitionTier> | undefined): object {
-  if (tiers === undefined) return topic;
-  const partitions = topic.partitions.map((one) => {
-    const { topic: _topic, partition: _partition, ...tier } = tiers.get(one.partition) ?? {};
-    return { ...one, tier: tiers.has(one.partition) ? tier : null };
-  });
-  return { ...topic, partitions };
-}
-
 function lagText({ uploadLagBytes, uploadLagMs }: TierTotals): string {
   return uploadLagBytes === 0 ? "none" : `${bytesText(uploadLagBytes)} (${spanText(uploadLagMs)})`;
 }

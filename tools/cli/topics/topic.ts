@@ -17,18 +17,9 @@ import {
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { warnOfIgnored } from "./config.ts";
+import { describe } from "./describe.ts";
 import { setReplication } from "./replication.ts";
-import {
-  describeTiers,
-  noteHiddenTiers,
-  tiersText,
-  warnOfDormantTiering,
-  warnOfLocalRetention,
-  withTiers,
-} from "./tiering.ts";
-
-/** Each note takes a few requests. */
-const notedTopicsMax = 3;
+import { warnOfDormantTiering, warnOfLocalRetention } from "./tiering.ts";
 
 interface CreateOptions extends ConnectionFlags {
   partitions?: number;
@@ -63,7 +54,7 @@ export function addTopicCommands(program: Command): void {
     .option("--names", "print only the names, one per line")
     .action(list);
   withCluster(topic.command("describe <name...>"))
-    .description("show partitions, leaders, in-sync replicas and tiered storage")
+    .description("show the leaders, in-sync replicas, offsets and sizes of partitions")
     .action(describe);
   withCluster(topic.command("delete <name...>"))
     .description("delete topics with all their records")
@@ -107,28 +98,6 @@ async function list(options: ListOptions): Promise<void> {
     if (options.names) return print(topics.map(({ name }) => name).join("\n"));
     const rows = topics.map((topic) => [topic.name, topic.partitions, topic.replicationFactor]);
     print(table(["topic", "partitions", "replicas"], rows));
-  });
-}
-
-async function describe(names: string[], options: ConnectionFlags): Promise<void> {
-  await withReader(options, async (admin) => {
-    const topics = await admin.describeTopics(names);
-    const tiers = await describeTiers(topics, options);
-    if (options.json) return printJson(topics.map((topic) => withTiers(topic, tiers.get(topic.name))));
-    for (const topic of topics) {
-      print(`${topic.name}  id ${topic.topicId}`);
-      const rows = topic.partitions.map((partition) => [
-        partition.partition,
-        partition.leader < 0 ? "none" : partition.leader,
-        partition.leaderEpoch,
-        partition.replicas.join(" "),
-        partition.isr.join(" "),
-        partition.isr.length < partition.replicas.length ? "under-replicated" : "",
-      ]);
-      print(table(["partition", "leader", "epoch", "replicas", "in sync", ""], rows));
-      if (tiers.has(topic.name)) print(tiersText(topic, tiers.get(topic.name)!));
-      else if (topics.length <= notedTopicsMax) await noteHiddenTiers(topic.name, options);
-    }
   });
 }
 

@@ -11,6 +11,7 @@ import { listPartitions } from "../../operations/reset/look-up.ts";
 import type { TopicPartitions } from "../../operations/reset/plan.ts";
 import { isAbortable } from "../../operations/transactions/open.ts";
 import { parseTopicPartitions } from "../groups/group-arguments.ts";
+import type { QuickLook } from "../incident/quick-look.ts";
 import {
   adminAction,
   type ConnectionFlags,
@@ -41,7 +42,7 @@ interface AbortOptions extends ExecuteOptions, Search {
 export function addAbortCommands(transactions: Command): void {
   withSearch(withCluster(transactions.command("hanging")))
     .description("find open transactions that no coordinator will end, which block read_committed consumers")
-    .action(adminAction(hanging));
+    .action(adminAction(hanging, partialHanging));
   withSearch(withExecute(transactions.command("abort")))
     .argument("[id...]", "transactional ids; their current producers are fenced")
     .description("abort open or hanging transactions to unblock consumers")
@@ -68,6 +69,20 @@ async function hanging(admin: Admin, options: ConnectionFlags & Search): Promise
   if (found.length === 0) return progress("no hanging transactions");
   print(hangingTable(found, Date.now()));
   progress(`to abort them: ${ottlaCommand("transactions abort --hanging --execute")}`);
+}
+
+/** Without all coordinators, no transaction can be shown to hang. */
+async function partialHanging(
+  look: QuickLook,
+  { topic, idleFor }: ConnectionFlags & Search,
+): Promise<string> {
+  const idle = idleFor === undefined ? {} : { idleForMs: idleFor };
+  const found = await look.byLeader(topic ? await listPartitions(look.admin, topic) : null, (partitions) =>
+    look.admin.findHangingTransactions({ partitions, ...idle }),
+  );
+  return found.length === 0
+    ? "no hanging transactions in the available partitions"
+    : hangingTable(found, Date.now());
 }
 
 async function search(admin: Admin, { topic, idleFor }: Search): Promise<HangingTransaction[]> {

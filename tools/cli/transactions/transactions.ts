@@ -6,7 +6,9 @@ import { listPartitions } from "../../operations/reset/look-up.ts";
 import type { TopicPartitions } from "../../operations/reset/plan.ts";
 import { openMsOf, openStates } from "../../operations/transactions/open.ts";
 import { parseTopicPartitions } from "../groups/group-arguments.ts";
+import type { QuickLook } from "../incident/quick-look.ts";
 import { adminAction, type ConnectionFlags, duration, oneOf, withCluster } from "../options/options.ts";
+import { warnOfMissingCoordinators } from "../output/gaps.ts";
 import { print, printJson, progress } from "../output/print.ts";
 import { addAbortCommands, describeAll } from "./abort.ts";
 import { producerTable, transactionTable, transactionText } from "./tables.ts";
@@ -30,15 +32,15 @@ export function addTransactionCommands(program: Command): void {
       "only transactions that have been open for longer than this (90s, 1h30m)",
       duration,
     )
-    .action(adminAction(list));
+    .action(adminAction(list, partialList));
   withCluster(transactions.command("describe"))
     .argument("<id...>", "transactional ids")
     .description("show the state, producer, timeout and partitions")
-    .action(adminAction(describe));
+    .action(adminAction(describe, partialDescribe));
   withCluster(transactions.command("producers"))
     .argument("<topic[:p,p]...>", "a topic, or some of its partitions", parseTopicPartitions)
     .description("show the active producers of partitions, and where their open transactions start")
-    .action(adminAction(producers));
+    .action(adminAction(producers, partialProducers));
   addAbortCommands(transactions);
 }
 
@@ -53,13 +55,39 @@ async function list(admin: Admin, options: ListOptions): Promise<void> {
   const listed = await admin.listTransactions(states === undefined ? {} : { states });
   const ids = listed.map(({ transactionalId }) => transactionalId);
   const nowMs = Date.now();
-  const isWanted = (one: TransactionDescription): boolean =>
-    openFor === undefined || (openMsOf(one, nowMs) ?? -1) > openFor;
   // An id can expire after it was listed.
-  const described = (await admin.describeTransactions(ids, { skipMissing: true })).filter(isWanted);
+  const all = await admin.describeTransactions(ids, { skipMissing: true });
+  const described = all.filter((one) => isOpenFor(one, openFor, nowMs));
+  await warnOfMissingCoordinators(admin, "transactions");
   if (options.json) return printJson(described);
   if (described.length === 0) progress("no transactions found");
   print(transactionTable(described, nowMs));
+}
+
+function isOpenFor(one: TransactionDescription, ms: number | undefined, nowMs: number): boolean {
+  return ms === undefined || (openMsOf(one, nowMs) ?? -1) > ms;
+}
+
+async function partialList(look: QuickLook, { state, openFor }: ListOptions): Promise<string> {
+  const all = await look.transactions();
+  const nowMs = Date.now();
+  const wanted = all.filter((one) => (state?.includes(one.state) ?? true) && isOpenFor(one, openFor, nowMs));
+  return transactionTable(wanted, nowMs);
+}
+
+async function partialDescribe(look: QuickLook, ids: string[]): Promise<string> {
+  const found = await look.each(
+    ids,
+    (id) => `transaction ${id}`,
+    (id) => look.admin.describeTransactions([id], { skipMissing: true }),
+  );
+  return found.map((one) => transactionText(one, Date.now())).join("\n\n");
+}
+
+async function partialProducers(look: QuickLook, topics: TopicPartitions[]): Promise<string> {
+  const partitions = await listPartitions(look.admin, topics);
+  const found = await look.byLeader(partitions, (led) => look.admin.describeProducers(led));
+  return producerTable(found, Date.now());
 }
 
 async function describe(admin: Admin, ids: string[], options: ConnectionFlags): Promise<void> {

@@ -23,7 +23,7 @@ interface WatchCommandOptions extends Partial<ConnectionFlags>, HttpFlags {
 
 export function addWatchCommand(program: Command): void {
   const bootstrap = bootstrapOption("brokers to connect to first (default: 127.0.0.1:9092)");
-  withHttpAccess(withConnection(program.command("watch"), bootstrap))
+  withHttpAccess(withConnection(program.command("watch"), bootstrap, ({ data }) => data !== undefined))
     .description("show a live view of brokers, partitions, events and write latency")
     .option("--data <dir>", "take all addresses from the data folder of an `ottla dev` cluster")
     .addOption(httpListenersOption())

@@ -62,7 +62,8 @@ async function pollForSnapshot(gatherer: Gatherer, { connection }: WatchOptions)
   if (clusterId === null)
     throw new ClusterFailure(`no cluster to show at ${bootstrap}: ${why}; check --bootstrap`);
   // The first poll may have found only the addresses, and rates need two polls.
-  await gatherer.readHttp();
+  // The second read joins a request that still hangs, so a frozen broker costs one timeout.
+  await Promise.race([gatherer.readHttp(), pause(snapshotMs)]);
   await pause(snapshotMs);
   await gatherer.readHttp();
 }

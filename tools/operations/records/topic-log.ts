@@ -71,6 +71,17 @@ export class TopicLog {
     return this.#cluster.cache.topic(this.name)?.partitions.length ?? 0;
   }
 
+  /** All partitions for null. Throws ClientError INVALID_OPTION for one that the topic does not have. */
+  chosen(partitions: readonly number[] | null): readonly number[] {
+    const count = this.partitionCount;
+    const absent = partitions?.find((one) => one >= count);
+    if (absent === undefined) return partitions ?? Array.from({ length: count }, (_, at) => at);
+    throw new ClientError(
+      "INVALID_OPTION",
+      `${this.name} has the partitions 0 to ${count - 1}, not ${absent}`,
+    );
+  }
+
   /** Where the default partitioner puts this key today. */
   partitionOf(key: Uint8Array): number {
     return partitionOfKey(key, this.partitionCount);
@@ -120,6 +131,16 @@ export class TopicLog {
     await Promise.all([...Map.groupBy(partitions, (one) => this.#leaderOf(one)).values()].map(request));
     this.#checkId();
     return found;
+  }
+
+  /** Like `offsets`, but waits as long as other calls do, and rejects unless it finds them all. */
+  async requireOffsets(
+    partitions: readonly number[],
+    at: "start" | "end" | "readable",
+  ): Promise<Map<number, number>> {
+    const found = await this.offsets(partitions, at, this.#settings.apiTimeoutMs);
+    for (const offset of found.values()) if (typeof offset !== "number") throw offset;
+    return found as Map<number, number>;
   }
 
   /** One request to each leader, without waiting for new records. Rejects if retrying would not help. */

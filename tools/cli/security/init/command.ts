@@ -1,6 +1,7 @@
 // The options and output of `ottla security init`.
 import { isIP } from "node:net";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { withKafkaSpelling } from "../../options/connection.ts";
 import { wholeNumber } from "../../options/options.ts";
 import { print, printJson } from "../../output/print.ts";
 import { type CaStep, caSteps, type Target, targetKinds } from "./targets.ts";
@@ -23,7 +24,13 @@ export function addInitCommand(security: Command): void {
     .argument("<dir>", "a new or empty folder, or one that this command wrote")
     .addOption(new Option("--for <target>", "where the nodes run (default: compose)").choices(targetKinds))
     .option("--host <name,...>", "add host names or IP addresses to the certificate; may be repeated", hosts)
-    .option("--bootstrap <host:port,...>", "the brokers' addresses for the client files", addresses)
+    .addOption(
+      withKafkaSpelling(
+        new Option("--bootstrap <host:port,...>", "the brokers' addresses for the client files").argParser(
+          addresses,
+        ),
+      ),
+    )
     .option("--release <name>", "with --for helm: the name of the release", kubernetesName)
     .option("--namespace <name>", "with --for helm: its namespace (default: default)", kubernetesName)
     .option("--cluster-domain <name>", "with --for helm: the DNS domain (default: cluster.local)", domain)

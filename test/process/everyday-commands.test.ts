@@ -1,0 +1,182 @@
+// test: reading the newest records, the offsets in `topic describe`, and switching between two clusters.
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import fc from "fast-check";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
+import { Admin, Producer } from "../../client/index.ts";
+import { Cluster } from "../../testing/index.ts";
+import { commandTree } from "../../tools/cli/main.ts";
+import { destructiveCommands } from "../../tools/cli/options/destructive.ts";
+import { type MainEnd, runMain } from "../support/commands/run-main.ts";
+import { temporaryFolder } from "../support/folders.ts";
+
+let staging: Cluster;
+let production: Cluster;
+let home: string;
+
+const run = (line: string): Promise<MainEnd> => runMain(line.split(" "));
+const atStaging = (line: string): Promise<MainEnd> => run(`${line} --bootstrap ${staging.bootstrap}`);
+
+async function valuesOf(line: string): Promise<string[]> {
+  const { code, out, err } = await atStaging(`consume ${line} --raw`);
+  expect(code, err).toBe(0);
+  return out.split("\n").slice(0, -1);
+}
+
+async function createTopic({ bootstrap }: Cluster, name: string, partitions = 1): Promise<void> {
+  await using admin = new Admin({ bootstrap });
+  await admin.createTopics([{ name, partitions }]);
+}
+
+beforeAll(async () => {
+  [staging, production] = await Promise.all([Cluster.start({ brokers: 1 }), Cluster.start({ brokers: 1 })]);
+  await createTopic(staging, "only-staging");
+  await createTopic(production, "only-production");
+});
+
+afterAll(async () => {
+  for (const cluster of [staging, production]) await cluster[Symbol.asyncDispose]();
+});
+
+beforeEach(() => {
+  home = temporaryFolder();
+  vi.stubEnv("XDG_CONFIG_HOME", home);
+  for (const name of ["OTTLA_PROFILE", "KAFKA_BOOTSTRAP"]) vi.stubEnv(name, undefined);
+});
+
+afterEach(() => void vi.unstubAllEnvs());
+
+describe("consume", () => {
+  it("--last prints the newest records in order, across partitions, markers and aborted writes", async () => {
+    const record = fc.record({ partition: fc.nat(2), isWanted: fc.boolean() });
+    const transaction = fc.record({ records: fc.array(record, { maxLength: 40 }), commits: fc.boolean() });
+    await using producer = new Producer({ bootstrap: staging.bootstrap, transactionalId: "writer" });
+    let topics = 0;
+    const firstMs = Date.now() - 60_000;
+    const check = fc.asyncProperty(
+      fc.array(transaction, { maxLength: 6, size: "max" }),
+      fc.integer({ min: 1, max: 50 }),
+      async (transactions, last) => {
+        const topic = `last-${topics++}`;
+        await createTopic(staging, topic, 3);
+        const stored: { value: string; key: string; isCommitted: boolean }[] = [];
+        const rollBack = new Error("roll back");
+        for (const { records, commits } of transactions) {
+          const written = producer.transaction(async (one) => {
+            for (const { partition, isWanted } of records) {
+              const fields = { key: isWanted ? "yes" : "no", value: `v${stored.length}` };
+              await one.send({ topic, partition, timestamp: firstMs + stored.length, ...fields });
+              stored.push({ ...fields, isCommitted: commits });
+            }
+            if (!commits) throw rollBack;
+          });
+          await written.catch((error) => expect(error).toBe(rollBack));
+        }
+        const newest = (all: typeof stored): string[] => all.slice(-last).map(({ value }) => value);
+        const committed = stored.filter(({ isCommitted }) => isCommitted);
+        // The markers follow the commit's response.
+        await expect
+          .poll(() => valuesOf(`${topic} --last ${last} --isolation-level read_committed`))
+          .toEqual(newest(committed));
+        const everything = `${topic} --last ${last} --isolation-level read_uncommitted`;
+        expect(await valuesOf(everything)).toEqual(newest(stored));
+        expect(await valuesOf(`${everything} --where key=yes`)).toEqual(
+          newest(stored.filter(({ key }) => key === "yes")),
+        );
+      },
+    );
+    await fc.assert(check, { numRuns: 12 });
+  });
+
+  it("takes ages as times, and counts a negative offset from each partition's end", async () => {
+    await createTopic(staging, "ages", 2);
+    await using producer = new Producer({ bootstrap: staging.bootstrap });
+    for (const minutes of [180, 90, 30, 1])
+      await producer.send({
+        topic: "ages",
+        partition: 0,
+        timestamp: Date.now() - minutes * 60_000,
+        value: `${minutes}`,
+      });
+    expect(await valuesOf("ages --from-time 1h --to-end")).toEqual(["30", "1"]);
+    expect(await valuesOf("ages --from-time 2h --to-time 10m")).toEqual(["90", "30"]);
+    expect(await valuesOf("ages --from-offset -3 --to-end")).toEqual(["90", "30", "1"]);
+    expect(await valuesOf("ages --from-offset -100 --to-end")).toHaveLength(4);
+  });
+});
+
+it("topic describe shows each partition's offsets and size", async () => {
+  await createTopic(staging, "sized", 2);
+  await using producer = new Producer({ bootstrap: staging.bootstrap });
+  await using admin = new Admin({ bootstrap: staging.bootstrap });
+  for (let at = 0; at < 5; at++)
+    await producer.send({ topic: "sized", partition: 1, value: "x".repeat(1_000) });
+  await admin.deleteRecords([{ topic: "sized", partition: 1, before: 2 }]);
+  const [{ partitions }] = JSON.parse((await atStaging("topic describe sized --json")).out);
+  expect(partitions).toMatchObject([
+    { startOffset: 0, endOffset: 0, sizeBytes: 0 },
+    { startOffset: 2, endOffset: 5 },
+  ]);
+  expect(partitions[1].sizeBytes).toBeGreaterThan(5_000);
+  expect((await atStaging("topic describe sized")).out).toMatch(/^ +1 .* 2 +5 +5\.\d kB *$/m);
+});
+
+describe("profiles", () => {
+  const clusterOf = async (flags = ""): Promise<string | undefined> =>
+    /only-(\w+)/.exec((await run(`topic list ${flags}`.trim())).out)?.[1];
+
+  beforeEach(async () => {
+    await atStaging("profile set staging");
+    await run(`profile set production --bootstrap-server ${production.bootstrap}`);
+    await run("profile use production");
+  });
+
+  it("the current one applies unless something else names a cluster", async () => {
+    expect(await clusterOf()).toBe("production");
+    expect(await clusterOf("--profile staging")).toBe("staging");
+    expect(await clusterOf(`--bootstrap-server=${staging.bootstrap}`)).toBe("staging");
+    vi.stubEnv("KAFKA_BOOTSTRAP", staging.bootstrap);
+    expect(await clusterOf()).toBe("staging");
+    expect(await clusterOf("--profile production")).toBe("production");
+    vi.stubEnv("OTTLA_PROFILE", "production");
+    expect(await run("topic list")).toMatchObject({ code: 2, err: expect.stringContaining("unset one") });
+  });
+
+  it("a profile's login is not sent to another cluster, and its password is not stored", async () => {
+    writeFileSync(join(home, "password"), "secret-word");
+    await run(
+      `profile set production --bootstrap ${production.bootstrap} --user ada --password-file ${home}/password`,
+    );
+    expect(readFileSync(join(home, "ottla/profiles/production.json"), "utf8")).not.toContain("secret-word");
+    // Neither cluster accepts logins.
+    expect((await run("topic list")).code).toBe(1);
+    expect(await clusterOf(`--bootstrap ${staging.bootstrap}`)).toBe("staging");
+  });
+
+  it("a missing or damaged profile stops the command, instead of leading to another cluster", async () => {
+    expect((await run("topic list --profile prod")).err).toContain(
+      "no profile prod, only production, staging",
+    );
+    expect((await run("topic list --profile ../x")).err).toContain("cannot be the name of a profile");
+    writeFileSync(join(home, "ottla/profiles/production.json"), "{");
+    expect(await run("topic list")).toMatchObject({ code: 2, err: expect.stringContaining("not JSON") });
+    await run("profile delete production");
+    expect(JSON.parse((await run("profile list --json")).out)).toMatchObject([
+      { name: "staging", isCurrent: false },
+    ]);
+  });
+
+  it("a destructive command names its cluster on standard error", async () => {
+    await createTopic(production, "doomed");
+    const { out, err } = await run("topic delete doomed");
+    expect(err).toBe(`cluster: ${production.bootstrap} (profile production)\n`);
+    expect(out).not.toContain("cluster:");
+    expect((await run("topic list")).err).toBe("");
+  });
+
+  it("the list of destructive commands has only commands that exist", async () => {
+    const program = await commandTree();
+    const paths = program.commands.flatMap((one) => one.commands.map((sub) => `${one.name()} ${sub.name()}`));
+    expect(destructiveCommands.filter((path) => !paths.includes(path))).toEqual([]);
+  });
+});

@@ -1,0 +1,94 @@
+// Finds out which partitions `ottla consume` cannot read at present, and tells the user when that changes. A
+// consumer just waits for such partitions, which looks as if they were empty.
+import { realClientEnv } from "../../../base/real/client-env.ts";
+import { pause } from "../../../base/real/pause.ts";
+import { withTimeout } from "../../../base/with-timeout.ts";
+import { AdminCalls, readAdminOptions } from "../../../client/admin/admin-calls.ts";
+import { listOffsetsAt } from "../../../client/cluster/list-offsets.ts";
+import { hasClientCode } from "../../../client/errors.ts";
+import { sortPartitions, type TopicPartition } from "../../../client/topic-partition.ts";
+import { type ConnectionFlags, connectionOf } from "../options/connection.ts";
+import { fewNames, statusAdvice } from "../output/gaps.ts";
+import { progress } from "../output/print.ts";
+
+/** How long a leader has to answer, which also covers an election. */
+const answerMs = 2_500;
+const intervalMs = 3_000;
+
+export interface Availability {
+  readonly available: readonly TopicPartition[];
+  readonly missing: readonly TopicPartition[];
+}
+
+export const partitionsText = (partitions: readonly TopicPartition[]): string =>
+  fewNames(sortPartitions(partitions).map(({ topic, partition }) => `${topic}-${partition}`));
+
+export class PartitionWatch implements Disposable {
+  readonly #env = realClientEnv({ logLevel: "error" });
+  readonly #calls: AdminCalls;
+  readonly #topics: readonly string[];
+  readonly #chosen: ReadonlySet<number> | null;
+  readonly #closed = new AbortController();
+  #reported = "";
+
+  /** `chosen` is null for all partitions. */
+  constructor(flags: ConnectionFlags, topics: readonly string[], chosen: readonly number[] | null) {
+    const settings = { ...connectionOf(flags), apiTimeoutMs: answerMs, allowAutoTopicCreation: false };
+    this.#calls = new AdminCalls(this.#env, readAdminOptions(settings));
+    this.#topics = topics;
+    this.#chosen = chosen && new Set(chosen);
+    for (const topic of topics) this.#calls.cluster.track(topic);
+  }
+
+  [Symbol.dispose](): void {
+    this.#closed.abort();
+    this.#calls.cluster.close();
+  }
+
+  /** Never rejects. A partition that fails for another reason counts as available: its consumer says why. */
+  async check(): Promise<Availability> {
+    const { cluster } = this.#calls;
+    await withTimeout(this.#env.clock, answerMs, cluster.refreshed()).catch(() => {});
+    const leaderOf = ({ topic, partition }: TopicPartition): number =>
+      cluster.cache.partition(topic, partition)?.leader ?? -1;
+    const all = this.#topics.flatMap((topic) =>
+      (cluster.cache.topic(topic)?.partitions ?? [])
+        .filter(({ partition }) => this.#chosen?.has(partition) ?? true)
+        .map(({ partition }) => ({ topic, partition })),
+    );
+    const groups = [...Map.groupBy(all, leaderOf).values()];
+    const answers = await Promise.all(groups.map((led) => this.#answers(led)));
+    const missing = groups.filter((_, at) => !answers[at]).flat();
+    if (!this.#closed.signal.aborted) this.#report(missing);
+    return { available: groups.filter((_, at) => answers[at]).flat(), missing };
+  }
+
+  /** Resolves when it is disposed of. */
+  async keepChecking(onChecked: (found: Availability) => void = () => {}): Promise<void> {
+    const { signal } = this.#closed;
+    for (;;) {
+      await pause(this.#reported === "" ? intervalMs : intervalMs / 10, signal);
+      const found = signal.aborted ? null : await this.check();
+      if (found === null || signal.aborted) return;
+      onChecked(found);
+    }
+  }
+
+  async #answers(led: readonly TopicPartition[]): Promise<boolean> {
+    const lookUp = this.#calls.listOffsets(led.map((one) => ({ ...one, timestamp: listOffsetsAt.earliest })));
+    const answered = lookUp.then(
+      () => true,
+      (error) => !hasClientCode(error, "TIMED_OUT"),
+    );
+    return await withTimeout(this.#env.clock, answerMs, answered, () => false);
+  }
+
+  #report(missing: readonly TopicPartition[]): void {
+    const names = partitionsText(missing);
+    if (names === this.#reported) return;
+    this.#reported = names;
+    if (names === "") progress("all partitions are available now");
+    else
+      progress(`warning: no leader responds for ${names}, whose records are missing so far; ${statusAdvice}`);
+  }
+}
