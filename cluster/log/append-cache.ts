@@ -1,5 +1,5 @@
-// core: the last appends of leaders, kept in memory. Followers and consumers at the end of a log read from
-// here, without a system call and without a CRC check, because these bytes have not been on a disk.
+// core: the last appends, kept in memory. The sync journal, and followers and consumers at the end of a log,
+// read from here. That needs no system call and no CRC check, because these bytes have not been on a disk.
 //
 // All logs of a directory share one ring of bytes (AppendCache). Each segment knows where its own appends are
 // in the ring (SegmentAppends). Bytes that the ring has overwritten are never returned.

@@ -14,7 +14,7 @@ import type { TransactionEnd } from "../../proto/peer/peer-api.ts";
 import { DiskFullError } from "./directories/directory-health.ts";
 import { type ReserveUser, reserveUserOf } from "./directories/disk-reserve.ts";
 import { LateAppends } from "./durability/late-appends.ts";
-import { LogTail, type TailPoint } from "./durability/log-tail.ts";
+import { journaledBytesMax, LogTail, type TailPoint } from "./durability/log-tail.ts";
 import { Unsynced } from "./durability/unsynced.ts";
 import type { LogFolder, ParentDirectory } from "./log-folder.ts";
 import type { ProducerExpiry } from "./producer-expiry.ts";
@@ -154,7 +154,7 @@ export class PartitionLog implements ReplicaLog {
 
   appendAsLeader(batches: Uint8Array, options: { leaderEpoch: number }): AppendedRange {
     stampBatches(batches, { baseOffset: this.end, leaderEpoch: options.leaderEpoch });
-    return this.#append(batches, { isHot: true });
+    return this.#append(batches, { isLeader: true });
   }
 
   appendAsFollower(batches: Uint8Array): AppendedRange {
@@ -163,21 +163,22 @@ export class PartitionLog implements ReplicaLog {
     const { isGapless = false } = this.#config;
     const problem = findFollowerAppendProblem(batches, { end, epoch, codecs, isGapless });
     if (problem !== null) throw new BrokerError("CORRUPT_MESSAGE", this.#describe(problem));
-    return this.#append(batches, { isHot: false });
+    return this.#append(batches, { isLeader: false });
   }
 
-  #append(batches: Uint8Array, options: { isHot: boolean }): AppendedRange {
+  #append(batches: Uint8Array, { isLeader }: { isLeader: boolean }): AppendedRange {
     const baseOffset = this.end;
     if (batches.length === 0) return { baseOffset, end: baseOffset };
     this.#directory.checkUsable();
     const logUser = this.#config.usesReserve ?? false;
-    const user = reserveUserOf(batches, { logUser, isLeader: options.isHot });
+    const user = reserveUserOf(batches, { logUser, isLeader });
     if (!this.hasRoom(batches.length, user))
       throw this.#directory.full(`${batches.length} bytes were to be appended`, batches.length);
     this.#guard(() =>
       this.#orDiskFull(() => {
         if (mustRoll(this.#active, batches, this.#config, this.#unsynced.hasTruncation)) this.#roll();
-        this.#active.append(batches, options);
+        // What a follower appends is read soon only by the journal.
+        this.#active.append(batches, { isHot: isLeader || batches.length <= journaledBytesMax });
       }),
     );
     const written = this.whenWritten();

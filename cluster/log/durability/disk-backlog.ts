@@ -113,7 +113,7 @@ export class DiskBacklog<Log> {
   #isUpdatePlanned = false;
   /** Bytes appended since the last request to sync all logs. */
   #gatheredBytes = 0;
-  /** Measurements of the last rounds. `plainMs` excludes the fixed cost of the syncs, or their wait for the thread. */
+  /** Measurements of the last rounds. `plainMs` excludes the syncs' fixed cost and the busy thread. */
   #measured = { bytes: 0, ms: 0, plainMs: 0 };
   #measuredAtMs = 0;
   #lastRoundBytes = 0;

@@ -84,12 +84,12 @@ export class LogTail {
 
   /** Only while `fitsJournal`. The entry must be read in the same turn. */
   entry(): TailEntry {
-    const { file } = this.#segment!;
+    const segment = this.#segment!;
     const from = this.#durable!;
     const to = this.point()!;
     const read = (into: Uint8Array): void => {
-      if (file.readAt(into, from.position) < into.length)
-        throw new DiskError({ code: "EIO", path: file.path, doing: "read the end of" });
+      if (segment.readRecent(into, from.position) < into.length)
+        throw new DiskError({ code: "EIO", path: segment.path, doing: "read the end of" });
     };
     return { label: this.label, from, to, length: to.position - from.position, read };
   }

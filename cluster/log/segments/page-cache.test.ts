@@ -143,6 +143,7 @@ it("a log checks records at every read from its file", async () => {
     log.read({ from: 0, upTo: log.end, maxBytes: MiB, minOneBatch: true });
     return checks - before;
   };
-  append(100);
+  // A follower keeps only small appends in memory.
+  append(200_000);
   expect([checksOfRead(), checksOfRead()]).toEqual([1, 1]);
 });

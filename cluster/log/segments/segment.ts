@@ -92,7 +92,7 @@ export class Segment implements Closable {
   /** True if a failed append may have left bytes after `size` in the file. */
   #hasFailedAppend = false;
   readonly #recentPositions = new RecentPositions();
-  /** Null before the first append of a leader. */
+  /** Null before the first hot append. */
   #recentAppends: SegmentAppends | null = null;
   readonly #cached: CachedRanges;
   /** Replaced when bytes below `size` change, which invalidates everything that was read ahead. */
@@ -364,6 +364,13 @@ export class Segment implements Closable {
       yield { position, bytes, at };
       position += length;
     }
+  }
+
+  /** Like `file.readAt`, but takes the latest appends from memory. Returns the number of bytes. */
+  readRecent(into: Uint8Array, position: number): number {
+    return (
+      this.#recentAppends?.read(position, into.length, into, true)?.length ?? this.file.readAt(into, position)
+    );
   }
 
   /** Bytes of the file, in `into` if they fit. */
