@@ -144,9 +144,8 @@ describe("profiles", () => {
 
   it("a profile's login is not sent to another cluster, and its password is not stored", async () => {
     writeFileSync(join(home, "password"), "secret-word");
-    await run(
-      `profile set production --bootstrap ${production.bootstrap} --user ada --password-file ${home}/password`,
-    );
+    const login = `--user ada --password-file ${home}/password`;
+    await run(`profile set production --bootstrap ${production.bootstrap} ${login}`);
     expect(readFileSync(join(home, "ottla/profiles/production.json"), "utf8")).not.toContain("secret-word");
     // Neither cluster accepts logins.
     expect((await run("topic list")).code).toBe(1);

@@ -21,7 +21,8 @@ export function currentProfile(): string | null {
 export function withProfile(command: Command, bootstrap: Option, namesCluster?: NamesCluster): Command {
   // Commands that ignore KAFKA_BOOTSTRAP, such as benchmarks, must not be led to a cluster unasked either.
   const usesCurrent = bootstrap.envVar !== undefined;
-  const about = `connect as this profile says${usesCurrent ? " (default: OTTLA_PROFILE, or the current one)" : ""}`;
+  const fallback = usesCurrent ? " (default: OTTLA_PROFILE, or the current one)" : "";
+  const about = `use the cluster and login of this profile${fallback}`;
   return command.addOption(new Option("--profile <name>", about)).hook("preAction", () => {
     const given: string | undefined = command.getOptionValue("profile");
     const isNamed = namesCluster?.(command.opts()) === true;

@@ -7,7 +7,7 @@ import { type Output, printNext, progress } from "../output/print.ts";
 import type { Destination } from "./consume-filter.ts";
 import { partitionsText } from "./partition-watch.ts";
 
-/** The unread part of a partition. Brokers only read forwards, so it is loaded in windows that end at `high`. */
+/** The unread part of a partition. Brokers only read forwards, so it is loaded in windows below `high`. */
 interface Tail {
   readonly partition: number;
   readonly low: number;

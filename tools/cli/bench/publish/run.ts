@@ -31,7 +31,7 @@ const settings = {
 /** Deletes the output of Streams while it is written, so that the disk does not fill. */
 const oneBrokerSettings = { ...settings, "log.retention.check.interval.ms": "1000" };
 
-/** How long a warm-up may continue beyond its minimum. Most end much sooner, as soon as their rate has settled. */
+/** How long a warm-up may continue beyond its minimum. Most settle much sooner. */
 export const settlingSeconds = 400;
 
 /** Before a run, all brokers together must use less than `share` of a core for one `sampleMs`. */
