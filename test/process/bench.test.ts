@@ -289,6 +289,17 @@ describe("ottla bench", () => {
     expect(rows[0]!.sides.ottla!.value.median).toBeGreaterThan(0);
   });
 
+  it("partitions --events: every acknowledged event is in the topic", { timeout: 120_000 }, async () => {
+    const load = ["--list", "3", "--events", "--flush", "durable", "--ottla-warmup", "0"];
+    const { code, output, json } = await bench("partitions", ...load, ...brief);
+    expect(code, output).toBe(0);
+    expect(json()).toMatchObject({ load: { isEvents: true, producers: 1 } });
+    const turn = (json() as { points: PointResult[] }).points[0]!.sides[0]!.turns[0]!;
+    expect(turn.acknowledged).toBeGreaterThan(0);
+    expect(turn.topicRecords).toBe(turn.acknowledged);
+    expect((await bench("partitions", ...load, "--record-size", "5")).code).toBe(2);
+  });
+
   it("partitions --list: each point, on a running cluster; a refused load is reported as failed", {
     timeout: 120_000,
   }, async () => {
