@@ -144,13 +144,16 @@ describe("the backlog of a disk", () => {
     expect(logs.backlog.isSlow).toBe(true);
   });
 
-  it("does not take rounds that waited for the broker's own thread for a slow disk", () => {
+  it.each([
+    [495, false],
+    [450, true],
+  ])("with a thread that is busy for %i of a round's 500 ms, the disk is slow: %s", (busyMs, isSlow) => {
     const logs = new Logs({ isNew: true });
     for (let round = 0; round < 20; round++) {
       logs.append(logs.make(), 10 * MiB);
-      logs.round(500, 400);
+      logs.round(500, busyMs);
     }
-    expect(logs.backlog.isSlow).toBe(false);
+    expect(logs.backlog.isSlow).toBe(isSlow);
   });
 
   it("does not take a first round that waited for the CPU for a slow disk", () => {

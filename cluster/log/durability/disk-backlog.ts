@@ -69,6 +69,8 @@ const assumedBytesPerMs = 30_000;
  * because the kernel or the journal may already have written its data.
  */
 const measuredMs = 5_000;
+/** A thread that was busy for this share of a round has set its pace. If it is less, the disk has. */
+const saturatedShare = 0.95;
 /** After this long without a measurement, a disk that was slow gets another chance. */
 const staleAfterMs = 10_000;
 /** Throttling starts at a backlog of this many rounds, and the throttled range is equally wide. */
@@ -281,9 +283,9 @@ export class DiskBacklog<Log> {
     const earlier = isStale ? 0 : Math.exp(-ms / measuredMs);
     this.#measuredAtMs = this.nowMs();
     this.#lastRoundBytes = bytes;
-    // A busy thread must not look like a slow disk. Such a disk loses its journal, and syncing every log
-    // instead would keep the thread even busier.
-    const plainMs = Math.max(1, ms / 10, ms - Math.max(busyMs, syncMs * logs));
+    // A thread that never rests must not look like a slow disk. Such a disk loses its journal, and syncing
+    // every log instead would keep the thread even busier.
+    const plainMs = Math.max(1, ms / 10, busyMs > saturatedShare * ms ? 0 : ms - syncMs * logs);
     this.#measured = {
       bytes: earlier * this.#measured.bytes + bytes,
       ms: earlier * this.#measured.ms + Math.max(1, ms),

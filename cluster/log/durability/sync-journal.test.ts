@@ -87,8 +87,7 @@ describe("the sync journal", () => {
   it.each([
     ["takes frequent small appends", 1, 50, [segment, journal, journal]],
     ["leaves rare appends", 1, 300, [segment, segment, segment]],
-    ["takes a producer's full batches", 16_000, 50, [segment, journal, journal]],
-    ["leaves large appends", 100_000, 50, [segment, segment, segment]],
+    ["leaves larger appends", 16_000, 50, [segment, segment, segment]],
   ])("%s of a single log", async (_, bytes, gapMs, expected) => {
     const { logs, syncs, append, world, cutPower, open } = await fixture();
     const values = ["b", "c", "d"].map((letter) => letter.repeat(bytes));
@@ -101,9 +100,9 @@ describe("the sync journal", () => {
     expect((await open()).values()).toBe(`a${values.join("")}`);
   });
 
-  it("does not take a log's large appends just because another log has begun it", async () => {
+  it("does not take a log's larger appends just because another log has begun it", async () => {
     const { logs, syncs, append, world } = await fixture();
-    for (const value of ["b", "c", "d".repeat(100_000)]) {
+    for (const value of ["b", "c", "d".repeat(16_000)]) {
       append(logs[value.length > 1 ? 0 : 1], value);
       await world.runFor(50);
     }

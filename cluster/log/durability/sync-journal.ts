@@ -41,8 +41,8 @@ const blockBytesMax = 2 * MiB;
 const retryMs = 200;
 /** The files are emptied this often, because they may have copies of records that were deleted since. */
 const eraseEveryMs = 600_000;
-/** A single log's appends must be this close together to begin a generation. */
-const loneAppendGapMsMax = 100;
+/** A single log's appends must be this small, and this close together to begin a generation. */
+const loneAppends = { bytesMax: 8 * 1024, gapMsMax: 100 };
 
 export interface JournaledLog extends Syncable {
   readonly tail: LogTail;
@@ -73,6 +73,8 @@ class Generation {
   /** The labels of the logs that a replay would create from the entries here. */
   readonly newLogs = new Set<Uint8Array>();
   hasDeletedLogs = false;
+  /** A block has had several entries. */
+  isShared = false;
   /** The disk was full. */
   refusesRecords = false;
 
@@ -269,7 +271,7 @@ export class SyncJournal {
         bytes += entryBytes(entry);
       }
     }
-    if (this.#paysOff(tails.size) && this.#accepts(bytes)) return tails;
+    if (this.#paysOff(tails.size, bytes) && this.#accepts(bytes)) return tails;
     for (const log of [...tails.keys(), ...this.#waiting]) this.#options.rounds.request(log);
     this.#waiting.clear();
     return new Map();
@@ -279,11 +281,14 @@ export class SyncJournal {
    * A single log saves no sync here, but overwriting a file syncs faster than growing one. That outweighs the
    * cost of retiring a generation only if the log is busy.
    */
-  #paysOff(logs: number): boolean {
-    if (logs !== 1 || this.#current.position > 0) return logs > 0;
+  #paysOff(logs: number, bytes: number): boolean {
+    const { isShared, position } = this.#current;
+    if (logs !== 1 || isShared) return logs > 0;
+    if (bytes > loneAppends.bytesMax) return false;
+    if (position > 0) return true;
     const previousMs = this.#loneAppendMs;
     this.#loneAppendMs = this.#options.env.clock.monotonicMs();
-    return this.#loneAppendMs - previousMs <= loneAppendGapMsMax;
+    return this.#loneAppendMs - previousMs <= loneAppends.gapMsMax;
   }
 
   /** The journal writes everything twice, so it avoids a disk that is slow or nearly full. */
@@ -303,6 +308,7 @@ export class SyncJournal {
     const { position } = generation;
     const block = this.#build(entries);
     this.#blocks++;
+    generation.isShared ||= entries.length > 1;
     for (const log of logs) {
       generation.names.add(log.tail.name);
       generation.unsynced.set(log, this.#blocks);
