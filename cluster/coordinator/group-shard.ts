@@ -83,6 +83,14 @@ export class GroupShard implements Shard {
     throw new BrokerError(error, `group "${groupId}" is a share group; give consumers another group id`);
   }
 
+  /** Commits a record without effect: no classic group has an empty id. Rejects with BrokerError. */
+  proveLeadership(): Promise<void> {
+    return this.store.proposeWithin(this.#context.settings.offsetsCommitTimeoutMs, () => ({
+      records: [{ kind: "classicGroup", groupId: "", value: null }],
+      reply: undefined,
+    }));
+  }
+
   // ---- For administrators ----
 
   listGroups(): ListedGroup[] {

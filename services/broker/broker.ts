@@ -18,6 +18,7 @@ import {
   handleRemoveRaftVoter,
   handleUpdateFeatures,
 } from "./forwarding.ts";
+import { fencingOnlyAsLeader } from "./groups/fencing.ts";
 import {
   handleConsumerGroupDescribe,
   handleDeleteGroups,
@@ -129,7 +130,7 @@ export function createBroker(deps: BrokerDeps): BrokerApi {
     initProducerId: bind(handleInitProducerId),
     addPartitionsToTxn: bind(handleAddPartitionsToTxn),
     addOffsetsToTxn: bind(handleAddOffsetsToTxn),
-    txnOffsetCommit: bind(handleTxnOffsetCommit),
+    txnOffsetCommit: bind(fencingOnlyAsLeader(handleTxnOffsetCommit)),
     endTxn: bind(handleEndTxn),
     listTransactions: bind(handleListTransactions),
     describeTransactions: bind(handleDescribeTransactions),
@@ -177,17 +178,17 @@ export function createBroker(deps: BrokerDeps): BrokerApi {
     mirrorAppend: bind(handleMirrorAppend),
 
     findCoordinator: bindWhenCurrent(handleFindCoordinator),
-    joinGroup: bind(handleJoinGroup),
-    syncGroup: bind(handleSyncGroup),
-    heartbeat: bind(handleHeartbeat),
+    joinGroup: bind(fencingOnlyAsLeader(handleJoinGroup)),
+    syncGroup: bind(fencingOnlyAsLeader(handleSyncGroup)),
+    heartbeat: bind(fencingOnlyAsLeader(handleHeartbeat)),
     leaveGroup: bind(handleLeaveGroup),
-    offsetCommit: bind(handleOffsetCommit),
+    offsetCommit: bind(fencingOnlyAsLeader(handleOffsetCommit)),
     offsetFetch: bind(handleOffsetFetch),
     offsetDelete: bind(handleOffsetDelete),
     describeGroups: bind(handleDescribeGroups),
     listGroups: bindWhenCurrent(handleListGroups),
     deleteGroups: bind(handleDeleteGroups),
-    consumerGroupHeartbeat: bind(handleConsumerGroupHeartbeat),
+    consumerGroupHeartbeat: bind(fencingOnlyAsLeader(handleConsumerGroupHeartbeat)),
     consumerGroupDescribe: bind(handleConsumerGroupDescribe),
 
     ...shareOperations(bind),

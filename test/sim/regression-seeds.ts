@@ -88,6 +88,7 @@ const bugs: Readonly<Record<string, string>> = {
   "slow-a27225-79": "a broker that stalled for almost a second at a time was not set aside within 15 s",
   "queues-jan4z-116": "a deposed leader granted a claim on a job that its successor had finished",
   "tiered-jan5p-148": "a crash made a replica forget a producer whose batches were only remote",
+  "jan6a-145": "a coordinator that had been paused fenced the successor of a static member",
 };
 
 export const regressionSeeds: string[] = Object.keys(bugs);
