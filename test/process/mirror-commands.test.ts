@@ -109,3 +109,64 @@ it("plans, copies, verifies, fails over, recovers and promotes", { timeout: 180_
   expect(records.map(({ value }) => Buffer.from(value!).toString())).toEqual(["a", "a drill"]);
   expect(await target.admin().listGroupOffsets("billing")).toMatchObject([{ offset: 1 }]);
 });
+
+it("recover saves the offsets of a group that the source lacks", { timeout: 120_000 }, async () => {
+  await using primary = await Cluster.start({ brokers: 1 });
+  await using standby = await Cluster.start({ brokers: 1 });
+  const run = async (line: string, { bootstrap }: Cluster, ...more: string[]): Promise<string> => {
+    const { code, out, err } = await ottla([...line.split(" "), "--bootstrap", bootstrap, ...more]);
+    expect(code, out + err).toBe(0);
+    return out + err;
+  };
+  const topics = ["orders", "refunds"];
+  for (const topic of topics) {
+    await primary.createTopic(topic, { partitions: 1 });
+    await primary.producer().send({ topic, value: "copied" });
+  }
+  await using mirror = runCommand([
+    "mirror",
+    "run",
+    "--from",
+    primary.bootstrap,
+    "--bootstrap",
+    standby.bootstrap,
+  ]);
+  await until("it has caught up", () => mirror.output().includes("caught up"));
+  await mirror.stop();
+  await primary.producer().send({ topic: "orders", value: "not copied" });
+  const offsets = topics.map((topic) => ({ topic, partition: 0, offset: topic === "orders" ? 2 : 1 }));
+  await primary.admin().alterGroupOffsets("billing", offsets);
+  await run("mirror failover --all --execute", standby);
+  await standby.producer().send({ topic: "orders", value: "new" });
+  const recover = `mirror recover --all --from ${standby.bootstrap} --save-to ${temporaryFolder()}`;
+  expect(await run(recover, primary)).toMatch(
+    /in orders that the source lacks: billing. They would be saved/,
+  );
+  for (const [, file] of (await run(recover, primary, "--execute")).matchAll(/--from-file (\S+)/g))
+    await run(`group reset billing --from-file ${file} --execute`, standby);
+  // The standby's second order is another record than the one that the group has read.
+  expect(await standby.admin().listGroupOffsets("billing")).toMatchObject([
+    { topic: "orders", offset: 1 },
+    { topic: "refunds", offset: 1 },
+  ]);
+});
+
+it("plan and verify show the other topics while a partition is offline", { timeout: 120_000 }, async () => {
+  await using source = await Cluster.start({ brokers: 3 });
+  await using target = await Cluster.start({ brokers: 1 });
+  await source.admin().createTopics([{ name: "clicks", partitions: 1, replicationFactor: 1 }]);
+  await source.createTopic("orders");
+  for (const topic of ["clicks", "orders"]) await source.producer().send({ topic, value: "a" });
+  const ends = ["--from", source.bootstrap, "--bootstrap", target.bootstrap];
+  await using mirror = runCommand(["mirror", "run", ...ends]);
+  await until("it has caught up", () => mirror.output().includes("caught up"));
+  await mirror.stop();
+  await source.leaderOf("clicks", 0).kill();
+  const leaderOf = async () => (await source.admin().describeTopics(["clicks"]))[0]!.partitions[0]!.leader;
+  await expect.poll(leaderOf).toBe(-1);
+  for (const name of ["plan", "verify"]) {
+    await using command = runCommand(["mirror", name, ...ends]);
+    await expect.poll(() => command.texts.err).toMatch(/so far:.*\norders +\d.*missing: .*clicks/s);
+    expect(command.texts.out).toBe("");
+  }
+});

@@ -56,12 +56,19 @@ export class QuickLook implements Disposable {
         apis.ApiVersions,
         software,
       );
-      const isSilent = (await this.#inTime(request)) === undefined;
+      const isSilent = (await this.inTime(request)) === undefined;
       return isSilent ? [`broker ${broker.nodeId} at ${visible(addressText(broker))} does not respond`] : [];
     });
     const offline = (await this.#partitions()).filter(({ leader }) => leader < 0);
     const leaderless = offline.length === 0 ? [] : [`there is no leader for ${namesOf(offline)}`];
     return [...(await Promise.all(silent)).flat(), ...leaderless];
+  }
+
+  /** The topics in which some partition has no leader. */
+  async offlineTopics(): Promise<string[]> {
+    return [
+      ...new Set((await this.#partitions()).filter(({ leader }) => leader < 0).map(({ topic }) => topic)),
+    ];
   }
 
   /** Looks up all items at once. One whose lookup fails or is late counts as missing. */
@@ -70,7 +77,7 @@ export class QuickLook implements Disposable {
     nameOf: (item: Item) => string,
     lookUp: (item: Item) => Promise<readonly Row[]>,
   ): Promise<Row[]> {
-    const found = await Promise.all(items.map((item) => this.#inTime(lookUp(item))));
+    const found = await Promise.all(items.map((item) => this.inTime(lookUp(item))));
     for (const [at, item] of items.entries())
       if (found[at] === undefined) this.missing.push(visible(nameOf(item)));
     return found.flatMap((rows) => rows ?? []);
@@ -131,7 +138,7 @@ export class QuickLook implements Disposable {
   }
 
   /** Undefined if it fails or is late. */
-  #inTime<T>(work: Promise<T>): Promise<T | undefined> {
+  inTime<T>(work: Promise<T>): Promise<T | undefined> {
     return withTimeout(this.#env.clock, answerMs, work).catch(() => undefined);
   }
 }

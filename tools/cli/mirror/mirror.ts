@@ -2,12 +2,13 @@
 // only read; run.ts copies, and take-over.ts ends or repairs a mirror.
 import type { Command } from "commander";
 import { type Comparison, compareTopic, differenceText } from "../../operations/mirror/compare.ts";
-import { type MirrorEnds, someOf } from "../../operations/mirror/ends.ts";
+import { type MirrorEnds, onlineTopics, someOf } from "../../operations/mirror/ends.ts";
 import { describeMirrors } from "../../operations/mirror/mirror-calls.ts";
 import { type MirrorPlan, planMirror } from "../../operations/mirror/plan.ts";
 import { named } from "../../operations/mirror/selection.ts";
 import { summaryOf } from "../../operations/mirror/summary.ts";
 import { surveyTopics } from "../../operations/mirror/survey.ts";
+import type { QuickLook } from "../incident/quick-look.ts";
 import { reportIfSlow } from "../incident/slow-command.ts";
 import { type ConnectionFlags, withCluster } from "../options/options.ts";
 import { bytesText, countText } from "../output/amounts.ts";
@@ -44,16 +45,29 @@ export function addMirrorCommands(program: Command): void {
   addTakeOverCommands(mirror);
 }
 
-function readEnds<T>(flags: SourceFlags, work: (ends: MirrorEnds) => Promise<T>): Promise<T> {
+/** `partial` gets a look at the source. */
+function readEnds<T>(
+  flags: SourceFlags,
+  work: (ends: MirrorEnds) => Promise<T>,
+  partial?: (look: QuickLook, ends: MirrorEnds) => Promise<string>,
+): Promise<T> {
   return withEnds(flags, async (ends) => {
-    using _ofSource = reportIfSlow(ends.source.settings);
+    using _ofSource = reportIfSlow(ends.source.settings, partial && ((look) => partial(look, ends)));
     using _ofTarget = reportIfSlow(ends.target.settings);
     return await work(ends);
   });
 }
 
 async function plan(flags: SelectionFlags): Promise<void> {
-  const planned = await readEnds(flags, (ends) => planMirror(ends, selectionOf(flags)));
+  const selection = selectionOf(flags);
+  const partial = async (look: QuickLook, ends: MirrorEnds): Promise<string> => {
+    const offline = await look.offlineTopics();
+    if (offline.length === 0) return "";
+    look.missing.push(`the plan for ${someOf(offline)}, if selected`);
+    const excludeTopics = [...selection.excludeTopics, ...offline.map((name) => name.replaceAll(".", "\\."))];
+    return (await look.inTime(planMirror(ends, { ...selection, excludeTopics }).then(planText))) ?? "";
+  };
+  const planned = await readEnds(flags, (ends) => planMirror(ends, selection), partial);
   if (flags.json) printJson(planned);
   else print(planText(planned));
   if (planned.conflicts.length > 0) process.exitCode = 1;
@@ -124,12 +138,23 @@ async function describe(flags: ConnectionFlags): Promise<void> {
 async function verify(names: string[], flags: SourceFlags): Promise<void> {
   const partitions: Comparison[] = [];
   const differences: string[] = [];
-  await readEnds(flags, async (ends) => {
+  let pending: string[] = [];
+  const compare = async (ends: MirrorEnds): Promise<void> => {
     const survey = await surveyTopics(ends, () => true);
     const known = survey.topics.filter(({ action }) => ["copy", "failed", "moved"].includes(action));
     const report = shareReporter();
     const topics = named(known, names, `mirrored from cluster ${survey.source.clusterId}`);
-    for (const [at, topic] of topics.entries()) {
+    // A topic with an offline partition must not hold up the others.
+    const online = await onlineTopics(
+      ends.source,
+      topics.flatMap(({ source }) => source ?? []),
+    );
+    const onlineNames = new Set(online.map(({ name }) => name));
+    const ordered = topics.toSorted(
+      (one, other) => +onlineNames.has(other.name) - +onlineNames.has(one.name),
+    );
+    for (const [at, topic] of ordered.entries()) {
+      pending = ordered.slice(at).map(({ name }) => name);
       if (topic.source === undefined) {
         differences.push(`${topic.name} is no longer at the source`);
         continue;
@@ -139,15 +164,23 @@ async function verify(names: string[], flags: SourceFlags): Promise<void> {
       partitions.push(...results);
       differences.push(...results.filter(({ difference }) => difference).map(differenceText));
     }
+  };
+  await readEnds(flags, compare, async (look) => {
+    if ((await look.troubles()).length > 0 && pending.length > 0) look.missing.push(someOf(pending));
+    return comparisonTable(partitions);
   });
   if (differences.length > 0) process.exitCode = 1;
   if (flags.json) return printJson({ partitions, differences });
+  print(comparisonTable(partitions));
+  if (differences.length > 0) print(`\n${listText("Differences", differences)}`);
+}
+
+function comparisonTable(partitions: readonly Comparison[]): string {
   const rows = [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, all]) => [
     topic,
     all.reduce((sum, { records }) => sum + records, 0),
     all.reduce((sum, { end, sourceEnd }) => sum + Math.max(0, sourceEnd - end), 0),
     all.some(({ difference }) => difference) ? "differs" : "same",
   ]);
-  print(table(["TOPIC", "RECORDS", "NOT COPIED YET", "RESULT"], rows));
-  if (differences.length > 0) print(`\n${listText("Differences", differences)}`);
+  return table(["TOPIC", "RECORDS", "NOT COPIED YET", "RESULT"], rows);
 }

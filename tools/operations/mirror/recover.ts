@@ -29,7 +29,10 @@ export interface SavedRecord extends ReadRecord, TopicPartition {
 }
 
 /** Must have the records on stable storage when it resolves. */
-export type SaveRecords = (batches: AsyncIterable<SavedRecord[]>) => Promise<void>;
+export type SaveRecords = (
+  batches: AsyncIterable<SavedRecord[]>,
+  ranges: readonly DivergedRange[],
+) => Promise<void>;
 
 /** Without patterns, the topics that a mirror cannot copy, and those that have failed over to the target. */
 export function recoverable(survey: Survey, patterns: readonly string[]): SurveyedTopic[] {
@@ -119,7 +122,7 @@ export async function recoverTopic(
     await alterMirrors(target, [changeOf(held, newMirror(topic, await now()))]);
     return null;
   }
-  await save(recordsIn(ends, ranges));
+  await save(recordsIn(ends, ranges), ranges);
   const [selection] = bySelection(survey, [topic]).keys();
   if (areRelated(topic, survey)) await keepLayout(ends, topic, selection!);
   // This fails if someone has made the topic writable meanwhile.
