@@ -24,7 +24,7 @@ const tailTicks: readonly Tick[] = [
 ];
 
 /** Charts by number of partitions; empty if there is only one. */
-export function overviewCharts(points: readonly PointResult[]): Chart[] {
+export function overviewCharts(points: readonly PointResult[], isEvents = false): Chart[] {
   const counts = [...new Set(points.map(({ partitions }) => partitions))].sort((a, b) => a - b);
   if (counts.length < 2) return [];
   const ticks = counts.map((at) => ({ at, label: figure(at) }));
@@ -35,7 +35,9 @@ export function overviewCharts(points: readonly PointResult[]): Chart[] {
     spreadOf: (summary: SideSummary) => Spread | null | undefined,
   ): Chart => ({ title, x, y, series: againstPartitions(points, counts, spreadOf) });
   const all = [
-    chart("Throughput", mbPerSecond, (summary) => summary.megabytesPerSecond),
+    isEvents
+      ? chart("Throughput", { label: "records/s", scale: "linear" }, (summary) => summary.recordsPerSecond)
+      : chart("Throughput", mbPerSecond, (summary) => summary.megabytesPerSecond),
     chart("Latency, p99", waitAxis("log"), (summary) => summary.waits?.p99Ms),
     chart("Consumers: throughput", mbPerSecond, (summary) => summary.readers?.megabytesPerSecond),
     chart("End to end, p99", waitAxis("log"), (summary) => summary.readers?.waits.p99Ms),

@@ -22,7 +22,7 @@ export function runHtml(report: PointsReport): string {
   const { points, title } = report;
   const steady = points.length > 1 ? steadyCharts(points) : [];
   // For a steady load the charts over time matter, not those by number of partitions.
-  const overview = steady.length > 0 ? [] : overviewCharts(points);
+  const overview = steady.length > 0 ? [] : overviewCharts(points, report.load.isEvents);
   const sections = [
     `<h1>${escaped(title)}</h1>`,
     `<p class="sub">${escaped(loadText(report.load))}</p>`,

@@ -149,13 +149,8 @@ async function latency(run: Run): Promise<void> {
     );
   }
   const units = { "produce p50": "ms", "produce p99": "ms", "end to end p50": "ms", "end to end p99": "ms" };
-  const measure = ({ name, cluster, flush }: Side): Promise<Record<string, number>> =>
+  const measure = ({ cluster, flush }: Side): Promise<Record<string, number>> =>
     withTopic(cluster, { ...shape, flush }, async (topic) => {
-      if (name === "ottla") {
-        const sync = await measureDiskSync(cluster.dataFolder!, { ...bench, perSecond: latencyRate });
-        run.record("sync p50", "disk", sync.p50Ms);
-        run.record("sync p99", "disk", sync.p99Ms);
-      }
       const produced = await produceTo(bench, cluster, topic, shape, { requestsPerSecond: latencyRate });
       const consumed = await runLoad({ ...load, ...targetOf(bench, cluster, topic) });
       return {
@@ -166,6 +161,11 @@ async function latency(run: Run): Promise<void> {
       };
     });
   await run.alternate(sides, units, measure, 5);
+  for (let turn = 0; turn < (run.isQuick ? 1 : 5); turn++) {
+    const sync = await measureDiskSync(sides[0]!.cluster.dataFolder!, { ...bench, perSecond: latencyRate });
+    run.record("sync p50", "disk", sync.p50Ms);
+    run.record("sync p99", "disk", sync.p99Ms);
+  }
 }
 
 /** The figures for 6 partitions are those of `produce-3`. */
