@@ -5,7 +5,7 @@
 // chain of awaiting functions that V8 keeps anyway.
 
 /** The records of a batch share one error, and may come from several callers. */
-const capturesPerErrorMax = 20;
+const capturesPerErrorMax = 100;
 const captures = new WeakMap<Error, number>();
 
 /** Rejects the promise of `resolve` and `reject` one microtask later. */
@@ -37,5 +37,6 @@ function addCaller(error: Error): void {
   if (typeof stack !== "string" || typeof here !== "string") return;
   const frames = here.split("\n").filter((line) => /^\s+at async (?!Promise\.)/.test(line));
   const added = frames.join("\n");
-  if (!stack.includes(added)) error.stack = `${stack}\n${added}`;
+  if (stack.includes(added)) return;
+  error.stack = `${stack}\n${count === 0 ? "" : "    another record of the same batch was sent\n"}${added}`;
 }

@@ -28,6 +28,7 @@ import type { WorkerContext } from "./start-task.ts";
 
 /** How long to wait for the first record. */
 const readMs = 10_000;
+const leaderMs = 3_000;
 /** How long to wait for each further record, and for a source to close. */
 const idleMs = 2_000;
 
@@ -245,8 +246,31 @@ async function previewSink(deps: PreviewDeps): Promise<Omit<Preview, "warnings">
   return { records, note: records.length === 0 ? "The topics have no records." : null };
 }
 
+/** If the topic's leaders do not all respond in time, this leaves out the partitions of the silent ones. */
+async function boundsOf(
+  { clock }: ClientEnv,
+  admin: AdminClient,
+  topic: string,
+  warn: (message: string) => void,
+): Promise<{ partition: number; start: number; end: number }[]> {
+  const lookUp = async (query: { topic: string; partition?: number }) => {
+    const starts = await admin.listOffsets({ ...query, at: "earliest" });
+    const ends = await admin.listOffsets({ ...query, at: "latest" });
+    return ends.map(({ partition, offset: end }, at) => ({ partition, start: starts[at]!.offset, end }));
+  };
+  const all = await withTimeout(clock, leaderMs, lookUp({ topic }));
+  if (all !== undefined) return all;
+  const { partitions } = (await admin.describeTopics([topic]))[0]!;
+  const found = partitions.map(async ({ partition }) => {
+    const bounds = await withTimeout(clock, leaderMs, lookUp({ topic, partition }));
+    if (bounds === undefined) warn(`no leader responds for ${topic}-${partition}, so it is left out`);
+    return bounds ?? [];
+  });
+  return (await Promise.all(found)).flat();
+}
+
 /** Reads the latest records of the topics, without a consumer group. */
-async function readTopics({ env, worker, settings, max }: PreviewDeps): Promise<ReadBytes[]> {
+async function readTopics({ env, worker, settings, max, warn }: PreviewDeps): Promise<ReadBytes[]> {
   const { topics } = settings;
   const { isolation = "readUncommitted" } = settings.clients.consumer;
   const connection = connectionOf(settings.clients, "consumer", worker.connection);
@@ -260,14 +284,11 @@ async function readTopics({ env, worker, settings, max }: PreviewDeps): Promise<
         ? (await admin.listTopics()).map(({ name }) => name).filter((name) => topics.test(name))
         : topics;
     const assignments = [];
-    for (const topic of names) {
-      const starts = await admin.listOffsets({ topic, at: "earliest" });
-      for (const { partition, offset: end } of await admin.listOffsets({ topic, at: "latest" })) {
-        const start = starts.find((item) => item.partition === partition)!.offset;
+    for (const topic of names)
+      for (const { partition, start, end } of await boundsOf(env, admin, topic, warn)) {
         const from = { offset: Math.max(start, end - max) };
         if (end > start) assignments.push({ topic, partition, from, to: { offset: end } });
       }
-    }
     if (assignments.length === 0) return [];
     await consumer.assign(assignments);
     const found: ReadBytes[] = [];

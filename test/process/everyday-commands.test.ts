@@ -173,6 +173,32 @@ describe("profiles", () => {
     expect((await run("topic list")).err).toBe("");
   });
 
+  it("a suggested command comes with a note if it would go to the current profile instead", async () => {
+    const note = "note: add --profile staging to a suggested command, or it goes to profile production";
+    expect((await run("consume absent --profile staging")).err).toContain(note);
+    expect((await atStaging("consume absent")).err).toContain("--bootstrap to a suggested command");
+    expect((await run("consume absent")).err).not.toContain("note:");
+    expect((await run("topic list --profile staging")).err).toBe("");
+  });
+
+  it("another registry or user in the environment is neither ignored nor mixed with the profile", async () => {
+    vi.stubEnv("OTTLA_SCHEMA_REGISTRY", staging.schemaRegistry);
+    const refused = await run("schemas delete orders-value --execute");
+    expect(refused).toMatchObject({ code: 2, err: expect.stringContaining("OTTLA_SCHEMA_REGISTRY") });
+    expect(await clusterOf()).toBe("production");
+    vi.stubEnv("OTTLA_USER", "ada");
+    expect((await run("whoami")).err).toContain("OTTLA_USER differs from the current profile");
+    expect(await clusterOf("--profile production")).toBe("production");
+  });
+
+  it("the address in a profile's --command-config is read together with its login", async () => {
+    const file = join(home, "client.properties");
+    writeFileSync(file, `bootstrap.servers=${production.bootstrap}`);
+    await run(`profile set filed --command-config ${file}`);
+    writeFileSync(file, `bootstrap.servers=${staging.bootstrap}`);
+    expect(await clusterOf("--profile filed")).toBe("staging");
+  });
+
   it("the list of destructive commands has only commands that exist", async () => {
     const program = await commandTree();
     const paths = program.commands.flatMap((one) => one.commands.map((sub) => `${one.name()} ${sub.name()}`));

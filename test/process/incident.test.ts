@@ -15,6 +15,7 @@ import { allInSync, createTopic, type RunningCluster, runCluster } from "./runni
 
 const folder = suiteFolder();
 const schemaFile = join(folder, "order.avsc");
+const sinkFile = join(folder, "sink.json");
 const aclFile = join(folder, "acls.txt");
 /** Below the client's timeouts of 30 and 60 s, which is what a command that waits in silence would take. */
 const patienceMs = 25_000;
@@ -73,8 +74,9 @@ function casesOf({ lost, group, victim }: Scene, isFenced: boolean): Case[] {
     ["mirror describe", /no topic is mirrored|broker \d/],
     ["cluster status", new RegExp(`broker ${victim}`)],
     ["cluster quorum", /leader \d/],
-    ["cluster features", new RegExp(`^ +${other} `, "m"), broker],
-    ["cluster log-dirs", /works/, broker],
+    ["cluster features", new RegExp(`^ +${other} `, "m"), new RegExp(`broker ${victim}`)],
+    ["cluster log-dirs", /works/, new RegExp(`broker ${victim}`)],
+    [`connect preview ${sinkFile}`, named, /click-9/],
     ["user list", /user/],
     ["acl list", /ACL|principal|authorizer/],
     ["acl why ada read topic:clicks", /ada|authorizer/],
@@ -102,6 +104,13 @@ async function setUp(settings: Record<string, string>): Promise<Scene> {
   for (const id of groups) await admin.alterGroupOffsets(id, offsets);
   writeFileSync(schemaFile, JSON.stringify({ type: "record", name: "Order", fields: [] }));
   writeFileSync(aclFile, "");
+  const config = {
+    "connector.class": "file-sink",
+    topics: "clicks",
+    file: join(folder, "out"),
+    "value.converter": "string",
+  };
+  writeFileSync(sinkFile, JSON.stringify({ name: "sink", config }));
   const registered = await ottla([
     "schemas",
     "register",

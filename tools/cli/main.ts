@@ -7,6 +7,7 @@ import { version } from "../../base/version.ts";
 import { examples } from "./help/examples.ts";
 import { endWithClosedOutput, endWithParent } from "./launch/end-signals.ts";
 import { announceIfDestructive } from "./options/destructive.ts";
+import { noteIfAdvice } from "./output/advice-note.ts";
 import { visibleText } from "./output/visible.ts";
 import { isUsageError } from "./usage-error.ts";
 
@@ -108,6 +109,7 @@ export async function main(args: readonly string[]): Promise<void> {
     process.exitCode = exitCodeOf(error);
     if (error instanceof CommanderError) return;
     process.stderr.write(`ottla: ${visibleText(messageOf(error))}\n`);
+    noteIfAdvice(messageOf(error));
     if (process.env.OTTLA_STACK && error instanceof Error)
       process.stderr.write(`${visibleText(error.stack ?? "")}\n`);
   }

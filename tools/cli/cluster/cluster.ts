@@ -12,6 +12,7 @@ import {
   withAdmin,
   withCluster,
 } from "../options/options.ts";
+import { warnOfAbsentBrokers } from "../output/gaps.ts";
 import { print, printJson, table } from "../output/print.ts";
 import { ClusterFailure, UsageError } from "../usage-error.ts";
 import { addRebalanceCommand } from "./rebalance.ts";
@@ -137,6 +138,10 @@ async function removeVoter(admin: Admin, id: number, options: ConnectionFlags): 
 
 async function logDirs(admin: Admin, options: ConnectionFlags): Promise<void> {
   const found = await admin.describeLogDirs();
+  await warnOfAbsentBrokers(
+    admin,
+    found.map(({ brokerId }) => brokerId),
+  );
   if (options.json) return printJson(found.map((one) => ({ ...one, error: one.error?.errorName ?? null })));
   print(logDirTable(found));
 }
@@ -225,6 +230,10 @@ async function levelsAt(admin: Admin, broker: number): Promise<BrokerLevels> {
 
 async function features(admin: Admin, options: ConnectionFlags): Promise<void> {
   const levels = await levelsOf(admin);
+  await warnOfAbsentBrokers(
+    admin,
+    levels.map(({ broker }) => broker),
+  );
   if (options.json) return printJson(levels);
   print(levelTable(levels));
 }

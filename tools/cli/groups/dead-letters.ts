@@ -62,7 +62,9 @@ async function sendBack(admin: Admin, groupId: string, flags: RedriveFlags): Pro
   const { redrive } = await import("../../operations/dead-letters/redrive.ts");
   const execute = isExecuted(flags);
   const stop = new AbortController();
-  const release = onStopSignal(() => stop.abort(new Error("interrupted; run this again to continue")));
+  const interrupt = (): void => stop.abort(new Error("interrupted; run this again to continue"));
+  // A dry run has no progress to store, so Ctrl-C ends it at once.
+  const release = execute ? onStopSignal(interrupt) : null;
   const onWarning = (text: string): void => progress(`warning: ${visible(text)}`);
   const options = { ...flags, groupId, execute, signal: stop.signal, onWarning };
   const topics = await redrive(await accessOf(admin, flags), options).finally(release);

@@ -7,6 +7,7 @@ import { typedCommand } from "../../../base/shell-command.ts";
 import { configSetting, wholeNumber } from "../options/options.ts";
 import { ottlaCommand } from "../output/ottla-command.ts";
 import { print, progress, table } from "../output/print.ts";
+import { impliedProfile } from "../profiles/profile-flag.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import { ClusterFolder } from "./cluster-folder.ts";
 import { DevCluster } from "./dev-cluster.ts";
@@ -169,7 +170,7 @@ function nextSteps({ brokers, commandConfig }: DevCluster): string {
       : [`Clients need TLS and a login. The admin's settings are in ${dirname(commandConfig)}.`]),
     "To try it, type in another terminal:",
     ...(commandConfig === null ? [] : [`  export OTTLA_COMMAND_CONFIG=${typedCommand([commandConfig])}`]),
-    ...(address === usual ? [] : [`  export KAFKA_BOOTSTRAP=${address}`]),
+    ...(address === usual && impliedProfile() === null ? [] : [`  export KAFKA_BOOTSTRAP=${address}`]),
     `  ${ottlaCommand("topic create greetings --partitions 6")}`,
     `  echo hello | ${ottlaCommand("produce greetings")}`,
     `  ${ottlaCommand("consume greetings --from-beginning")}`,

@@ -1,6 +1,6 @@
 // Makes every command that can delete, overwrite or revoke something name its cluster before it acts. With
 // profiles and variables, the command line alone does not show that.
-import type { Command, OptionValues } from "commander";
+import type { Command } from "commander";
 import { visible } from "../output/visible.ts";
 
 /** Besides all commands with --execute. */
@@ -12,20 +12,32 @@ export const destructiveCommands: readonly string[] = [
   ...["quota set", "quota delete", "connect delete", "connect apply"],
 ];
 
+/** These commands are destructive only with one of these flags. */
+const destructiveFlags: Readonly<Record<string, readonly string[]>> = {
+  "schemas config": ["compatibility", "policy", "mode"],
+  "acl add": ["deny"],
+  demo: ["remove"],
+};
+
 /** `name` is the command's path, such as "topic delete". */
 export function announceIfDestructive(command: Command, name: string): void {
-  if (!destructiveCommands.includes(name) && !command.options.some(({ long }) => long === "--execute"))
-    return;
+  const isAlways =
+    destructiveCommands.includes(name) || command.options.some(({ long }) => long === "--execute");
+  if (!isAlways && destructiveFlags[name] === undefined) return;
   command.hook("preAction", () => {
-    const target = targetOf(command.opts());
+    if (!isAlways && destructiveFlags[name]!.every((flag) => command.getOptionValue(flag) === undefined))
+      return;
+    const target = targetOf(command);
     if (target !== null) command.configureOutput().writeErr?.(`${visible(target)}\n`);
   });
 }
 
-function targetOf({ bootstrap, profile, schemaRegistry, url }: OptionValues): string | null {
+function targetOf(command: Command): string | null {
+  const { bootstrap, profile, schemaRegistry, url } = command.opts();
   const withoutLogins = (urls: string): string => urls.replace(/\/\/[^/]*@/g, "//");
-  const ofProfile = profile === undefined ? "" : ` (profile ${profile})`;
-  if (schemaRegistry) return `schema registry: ${withoutLogins(schemaRegistry)}${ofProfile}`;
-  if (bootstrap) return `cluster: ${withoutLogins(bootstrap)}${ofProfile}`;
+  const origin = (flag: string): string =>
+    profile !== undefined && command.getOptionValueSource(flag) === "config" ? ` (profile ${profile})` : "";
+  if (schemaRegistry) return `schema registry: ${withoutLogins(schemaRegistry)}${origin("schemaRegistry")}`;
+  if (bootstrap) return `cluster: ${withoutLogins(bootstrap)}${origin("bootstrap")}`;
   return url ? `Connect worker: ${withoutLogins(url)}` : null;
 }

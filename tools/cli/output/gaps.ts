@@ -24,6 +24,14 @@ export function warnOfUnknownLag(partitions: readonly string[]): void {
   progress(`warning: the lag in ${names} is unknown, and missing from the totals; ${statusAdvice}`);
 }
 
+/** A cluster does not list its brokers that are down unless it is asked to. Never rejects. */
+export async function warnOfAbsentBrokers(admin: Admin, shown: readonly number[]): Promise<void> {
+  const { brokers = [] } = (await admin.describeCluster({ includeFenced: true }).catch(() => null)) ?? {};
+  const absent = brokers.filter(({ id }) => !shown.includes(id)).map(({ id }) => `broker ${id}`);
+  if (absent.length > 0)
+    progress(`warning: not available, and left out: ${fewNames(absent)}; ${statusAdvice}`);
+}
+
 const coordinatorTopics = { groups: "__consumer_offsets", transactions: "__transaction_state" } as const;
 
 /** No broker lists what belongs to an offline partition of the coordinators' topic. Never rejects. */

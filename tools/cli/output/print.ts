@@ -3,6 +3,7 @@ import { closeSync, lstatSync, openSync, rmSync, writeFileSync } from "node:fs";
 import Table from "cli-table3";
 import { messageOf } from "../../../base/message-of.ts";
 import { UsageError } from "../usage-error.ts";
+import { noteIfAdvice } from "./advice-note.ts";
 import { jsonText, visible, visibleText } from "./visible.ts";
 
 const borderless = {
@@ -51,6 +52,7 @@ const shownOn = (stream: NodeJS.WriteStream, text: string): string =>
 
 export function print(text: string): void {
   process.stdout.write(`${shownOn(process.stdout, text)}\n`);
+  noteIfAdvice(text);
 }
 
 /** Prints text that contains escape sequences of our own. */
@@ -83,6 +85,7 @@ export function printJson(value: unknown): void {
 /** Prints to standard error, so that standard output stays clean for scripts. */
 export function progress(text: string): void {
   process.stderr.write(`${shownOn(process.stderr, text)}\n`);
+  noteIfAdvice(text);
 }
 
 /** Paths by the name of their option, without dashes. */

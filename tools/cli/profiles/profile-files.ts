@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { messageOf } from "../../../base/message-of.ts";
+import { readCommandConfig } from "../options/security-flags.ts";
 import { UsageError } from "../usage-error.ts";
 
 /** The flags that name files. A profile stores their absolute paths, and never their contents. */
@@ -74,6 +75,12 @@ function unknownProfile(name: string): UsageError {
   return new UsageError(`there is no profile ${name}${others}; \`ottla profile set\` creates one`);
 }
 
+/** Empty if there is none. A file's address is not stored, so that it stays with the file's login. */
+export function bootstrapOf({ bootstrap, commandConfig }: Partial<Profile>): string {
+  if (bootstrap || typeof commandConfig !== "string") return bootstrap ?? "";
+  return String(readCommandConfig("--command-config", commandConfig).bootstrap ?? "");
+}
+
 /** Throws UsageError. */
 export function readProfile(name: string): Profile {
   const path = fileOf(name);
@@ -87,8 +94,9 @@ export function readProfile(name: string): Profile {
       if (flag === "tls" ? value !== true : typeof value !== "string")
         throw new Error(`${flag} has a wrong type`);
     }
-    if (!profile.bootstrap) throw new Error("bootstrap is missing");
-    return profile;
+    const bootstrap = bootstrapOf(profile);
+    if (bootstrap === "") throw new Error("bootstrap is missing");
+    return { ...profile, bootstrap };
   } catch (error) {
     const reason = error instanceof SyntaxError ? "it is not JSON" : messageOf(error);
     throw new UsageError(`${path}: ${reason}; correct it, or run \`ottla profile set ${name}\` again`);
@@ -96,7 +104,7 @@ export function readProfile(name: string): Profile {
 }
 
 /** Returns the path of its file. */
-export function writeProfile(name: string, profile: Profile): string {
+export function writeProfile(name: string, profile: Partial<Profile>): string {
   const path = fileOf(name);
   writeText(path, `${JSON.stringify(profile, null, 2)}\n`);
   return path;

@@ -4,6 +4,7 @@
 // current profile applies only if nothing else names a cluster, and a profile that applies replaces all
 // connection variables. Flags on the command line still override single values.
 import { type Command, Option, type OptionValues } from "commander";
+import { setAdviceNote } from "../output/advice-note.ts";
 import { UsageError } from "../usage-error.ts";
 import { profileFlags, readProfile, storedCurrent } from "./profile-files.ts";
 
@@ -11,11 +12,20 @@ import { profileFlags, readProfile, storedCurrent } from "./profile-files.ts";
 export type NamesCluster = (flags: OptionValues) => boolean;
 
 /** The variables that name a cluster, and so take precedence over `ottla profile use`. */
-export const clusterVariables: readonly string[] = ["KAFKA_BOOTSTRAP", "OTTLA_COMMAND_CONFIG"];
+const clusterVariables = ["KAFKA_BOOTSTRAP", "OTTLA_COMMAND_CONFIG"];
+
+export const overridingVariable = (): string | undefined => clusterVariables.find((one) => process.env[one]);
+
+const isGiven = (command: Command, flag: string): boolean => command.getOptionValueSource(flag) === "cli";
 
 /** An empty OTTLA_PROFILE turns the stored choice off. */
 export function currentProfile(): string | null {
   return (process.env.OTTLA_PROFILE ?? storedCurrent()) || null;
+}
+
+/** The profile of a command that has no connection flags. */
+export function impliedProfile(): string | null {
+  return overridingVariable() === undefined ? currentProfile() : null;
 }
 
 export function withProfile(command: Command, bootstrap: Option, namesCluster?: NamesCluster): Command {
@@ -30,24 +40,49 @@ export function withProfile(command: Command, bootstrap: Option, namesCluster?: 
       throw new UsageError("--profile cannot be combined with another option that names a cluster");
     const name = given ?? (usesCurrent && !isNamed ? currentUnlessNamed(command) : null);
     if (name !== null) apply(command, name);
+    setAdviceNote(adviceNoteOf(command, name));
   });
 }
 
 function currentUnlessNamed(command: Command): string | null {
-  if (["bootstrap", "commandConfig"].some((flag) => command.getOptionValueSource(flag) === "cli"))
-    return null;
-  const variable = clusterVariables.find((one) => process.env[one]);
-  if (variable === undefined) return currentProfile();
-  if (!process.env.OTTLA_PROFILE) return null;
-  throw new UsageError(`both OTTLA_PROFILE and ${variable} name a cluster; unset one, or pass --profile`);
+  if (isGiven(command, "bootstrap") || isGiven(command, "commandConfig")) return null;
+  const variable = overridingVariable();
+  if (variable !== undefined && process.env.OTTLA_PROFILE)
+    throw new UsageError(`both OTTLA_PROFILE and ${variable} name a cluster; unset one, or pass --profile`);
+  const name = impliedProfile();
+  if (name === null) return null;
+  const profile: OptionValues = readProfile(name);
+  // Such a variable may be meant for another cluster, or may limit a script's rights on this one.
+  const other = command.options.find((option) => {
+    const flag = option.attributeName();
+    const isOfProfiles = profileFlags.some((one) => one === flag);
+    const value = command.getOptionValueSource(flag) === "env" && command.getOptionValue(flag);
+    return isOfProfiles && value && value !== profile[flag];
+  });
+  if (other === undefined) return name;
+  const remedy = `unset it, or choose between them with --profile ${name} or --bootstrap`;
+  throw new UsageError(`${other.envVar} differs from the current profile; ${remedy}`);
+}
+
+/** Null if a command without flags would reach the same cluster, or if profiles play no part. */
+function adviceNoteOf(command: Command, applied: string | null): string | null {
+  const implied = impliedProfile();
+  const isOfProfile = applied !== null && !isGiven(command, "bootstrap");
+  if (isOfProfile ? applied === implied : implied === null) return null;
+  const flags = isOfProfile ? `--profile ${applied}` : "this cluster's --bootstrap";
+  const other = implied === null ? "another cluster" : `profile ${implied}`;
+  return `add ${flags} to a suggested command, or it goes to ${other}`;
 }
 
 function apply(command: Command, name: string): void {
   const profile = readProfile(name);
   command.setOptionValueWithSource("profile", name, command.getOptionValueSource("profile") ?? "config");
+  const isOtherRegistry =
+    isGiven(command, "schemaRegistry") && command.getOptionValue("schemaRegistry") !== profile.schemaRegistry;
   for (const flag of profileFlags) {
+    if (isOtherRegistry && flag.startsWith("schemaRegistry")) continue;
     const isOfCommand = command.options.some((option) => option.attributeName() === flag);
-    if (isOfCommand && command.getOptionValueSource(flag) !== "cli")
+    if (isOfCommand && !isGiven(command, flag))
       command.setOptionValueWithSource(flag, profile[flag], "config");
   }
 }

@@ -9,6 +9,7 @@ import { addSecurityFlags, readCommandConfig } from "../options/security-flags.t
 import { print, printJson, progress, table } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import {
+  bootstrapOf,
   deleteProfile,
   fileFlags,
   type Profile,
@@ -18,7 +19,7 @@ import {
   storeCurrent,
   writeProfile,
 } from "./profile-files.ts";
-import { clusterVariables, currentProfile } from "./profile-flag.ts";
+import { currentProfile, impliedProfile, overridingVariable } from "./profile-flag.ts";
 
 export function addProfileCommands(program: Command): void {
   const profile = program
@@ -68,12 +69,12 @@ function save(name: string, command: Command): void {
     throw new UsageError(
       "a profile stores no passwords; use --schema-registry-user instead of a login in the URL",
     );
-  const ofFile = flags.commandConfig ? readCommandConfig("--command-config", flags.commandConfig) : {};
-  const bootstrap = flags.bootstrap ?? String(ofFile.bootstrap ?? "");
+  if (flags.commandConfig) readCommandConfig("--command-config", flags.commandConfig);
+  const bootstrap = bootstrapOf(flags);
   if (bootstrap === "")
     throw new UsageError("name the brokers with --bootstrap, or with bootstrap.servers in --command-config");
   parseBootstrap(bootstrap);
-  print(`saved profile ${name} for ${bootstrap} in ${writeProfile(name, { ...flags, bootstrap })}`);
+  print(`saved profile ${name} for ${bootstrap} in ${writeProfile(name, flags)}`);
 }
 
 function use(name: string | undefined, { none = false }: { none?: boolean }): void {
@@ -86,11 +87,9 @@ function use(name: string | undefined, { none = false }: { none?: boolean }): vo
   if (variable) progress(`warning: in this shell, ${variable} takes precedence until you unset it`);
 }
 
-const overridingVariable = (): string | undefined => clusterVariables.find((one) => process.env[one]);
-
 function list({ json = false }: { json?: boolean }): void {
   const variable = overridingVariable();
-  const current = variable === undefined ? currentProfile() : null;
+  const current = impliedProfile();
   const all = profileNames().flatMap((name): (Profile & { name: string; isCurrent: boolean })[] => {
     try {
       return [{ name, isCurrent: name === current, ...readProfile(name) }];

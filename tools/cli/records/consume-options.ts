@@ -137,6 +137,9 @@ function pick(
   if (time === undefined) return null;
   const ms = timeOf(time);
   if (ms !== null) return { time: ms };
+  if (time === "now") return { time: nowMs };
+  if (/^-?\d+M$/.test(time))
+    throw new UsageError(`${name} ${time} is ambiguous; write m for minutes, or 30d for a month`);
   const ageMs = parseDuration(time.replace(/^-/, ""));
   if (ageMs !== null) return { time: Math.max(0, nowMs - ageMs) };
   throw new UsageError(

@@ -2,7 +2,7 @@
 
 import { type Command, Option } from "commander";
 import { hasClientCode } from "../../../client/errors.ts";
-import { StopRequest } from "../launch/end-signals.ts";
+import { interruptedCode, StopRequest } from "../launch/end-signals.ts";
 import { connectionOf } from "../options/connection.ts";
 import { wholeNumber, withCluster } from "../options/options.ts";
 import { withRegistry } from "../options/registry-flags.ts";
@@ -67,15 +67,18 @@ async function consume(topics: string[], options: ConsumeOptions): Promise<void>
   checkGroupUse(topics, options);
   const [topic] = topics as [string];
   const bounds = boundsOf(options, Date.now());
-  const uncommitted = "the group's coordinator does not respond, so the last records may be printed again";
+  const uncommitted =
+    "the output or the group's coordinator is blocked, so the last records may be printed again";
   using stop = new StopRequest(options.group === undefined ? "" : uncommitted);
   const { signal } = stop;
   const shape = shapeOf(topics, options);
   const printer = await printerOf(options, { shape, connection: connectionOf(options), signal });
   if (options.partition === "key") keyConditions(options);
+  let isOutputClosed = false;
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     // The reader of the output has closed it, as `| head` does.
     if (error.code !== "EPIPE") throw error;
+    isOutputClosed = true;
     stop.abort();
   });
   try {
@@ -86,6 +89,8 @@ async function consume(topics: string[], options: ConsumeOptions): Promise<void>
     else await (await import("./consume-topic.ts")).consumeTopic(topic, options, bounds, to);
   } catch (error) {
     if (!signal.aborted || (error !== signal.reason && !hasClientCode(error, "CLOSED"))) throw error;
+    // Unlike a read that follows the topic, this one has not done its job.
+    if (options.last !== undefined && !isOutputClosed) process.exitCode = interruptedCode;
   }
 }
 

@@ -23,7 +23,7 @@ interface Item {
 }
 
 const firstWindowMax = 16;
-/** Windows double until those of all partitions together have about this size. */
+/** Windows grow eightfold until those of all partitions together have about this size. */
 const loadedBytesMax = 64 * 1024 * 1024;
 const recordOverheadBytes = 200;
 const progressMs = 5_000;
@@ -107,7 +107,7 @@ async function loadWindows(
         0,
       );
       tail.high = startOf(tail);
-      tail.window = Math.ceil(tail.window * Math.min(2, bytesMax / Math.max(1, bytes)));
+      tail.window = Math.ceil(tail.window * Math.min(8, bytesMax / Math.max(1, bytes)));
       return [tail, items];
     }),
   );
