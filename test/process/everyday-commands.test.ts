@@ -181,7 +181,7 @@ describe("profiles", () => {
     expect((await run("topic list --profile staging")).err).toBe("");
   });
 
-  it("another registry or user in the environment is neither ignored nor mixed with the profile", async () => {
+  it("a registry or user in the environment is neither ignored nor mixed with the profile", async () => {
     vi.stubEnv("OTTLA_SCHEMA_REGISTRY", staging.schemaRegistry);
     const refused = await run("schemas delete orders-value --execute");
     expect(refused).toMatchObject({ code: 2, err: expect.stringContaining("OTTLA_SCHEMA_REGISTRY") });
