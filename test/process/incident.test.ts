@@ -108,7 +108,7 @@ async function setUp(settings: Record<string, string>): Promise<Scene> {
     "connector.class": "file-sink",
     topics: "clicks",
     file: join(folder, "out"),
-    "value.converter": "string",
+    "value.converter": "StringConverter",
   };
   writeFileSync(sinkFile, JSON.stringify({ name: "sink", config }));
   const registered = await ottla([

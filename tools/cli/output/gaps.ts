@@ -4,10 +4,11 @@ import { progress } from "./print.ts";
 
 const namesMax = 10;
 
-/** For example "orders-0, orders-3 and 12 more". */
+/** For example "orders-0, orders-3 and 12 more". Internal names come last, because they are many. */
 export function fewNames(names: readonly string[]): string {
   const rest = names.length - namesMax;
-  return names.slice(0, namesMax).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
+  const ordered = names.toSorted((one, other) => Number(one[0] === "_") - Number(other[0] === "_"));
+  return ordered.slice(0, namesMax).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
 }
 
 /** A total of which some part is unknown. */
