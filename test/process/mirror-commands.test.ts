@@ -118,7 +118,7 @@ it("recover saves the offsets of a group that the source lacks", { timeout: 120_
     expect(code, out + err).toBe(0);
     return out + err;
   };
-  const topics = ["orders", "refunds"];
+  const topics = ["orders", "refunds", "trimmed"];
   for (const topic of topics) {
     await primary.createTopic(topic, { partitions: 1 });
     await primary.producer().send({ topic, value: "copied" });
@@ -133,21 +133,29 @@ it("recover saves the offsets of a group that the source lacks", { timeout: 120_
   ]);
   await until("it has caught up", () => mirror.output().includes("caught up"));
   await mirror.stop();
-  await primary.producer().send({ topic: "orders", value: "not copied" });
-  const offsets = topics.map((topic) => ({ topic, partition: 0, offset: topic === "orders" ? 2 : 1 }));
+  for (const topic of ["orders", "trimmed"]) await primary.producer().send({ topic, value: "not copied" });
+  const offsets = topics.map((topic) => ({ topic, partition: 0, offset: topic === "refunds" ? 1 : 2 }));
   await primary.admin().alterGroupOffsets("billing", offsets);
+  await primary.admin().alterShareGroupOffsets("workers", offsets.slice(0, 1));
+  await primary.admin().deleteRecords([{ topic: "trimmed", partition: 0, before: 2 }]);
   await run("mirror failover --all --execute", standby);
-  await standby.producer().send({ topic: "orders", value: "new" });
+  for (const topic of ["orders", "trimmed"]) await standby.producer().send({ topic, value: "new" });
   const recover = `mirror recover --all --from ${standby.bootstrap} --save-to ${temporaryFolder()}`;
   expect(await run(recover, primary)).toMatch(
-    /in orders that the source lacks: billing. They would be saved/,
+    /in orders that the source lacks: billing, workers. They would be saved/,
   );
-  for (const [, file] of (await run(recover, primary, "--execute")).matchAll(/--from-file (\S+)/g))
-    await run(`group reset billing --from-file ${file} --execute`, standby);
+  const advice = await run(recover, primary, "--execute");
+  for (const [, group, line] of advice.matchAll(/for (\w+), run `ottla (.+?)`/g)) {
+    const { code, err } = await ottla(line!.replace("GROUP", group!).split(" "));
+    expect(code, err).toBe(0);
+  }
+  expect(await standby.admin().describeGroups(["workers"])).toMatchObject([{ type: "share" }]);
   // The standby's second order is another record than the one that the group has read.
   expect(await standby.admin().listGroupOffsets("billing")).toMatchObject([
     { topic: "orders", offset: 1 },
     { topic: "refunds", offset: 1 },
+    // No record is left to show where the two copies parted.
+    { topic: "trimmed", offset: 0 },
   ]);
 });
 

@@ -1,17 +1,15 @@
 // `ottla mirror promote | failover | recover`: the subcommands that change who writes to a topic.
-import { mkdir, open, writeFile } from "node:fs/promises";
+import { mkdir, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
 import { recordLine } from "../../../base/formats/record-line.ts";
 import { onStopSignal } from "../../../base/real/stop-signals.ts";
-import { typedCommand } from "../../../base/shell-command.ts";
 import { isRehearsal } from "../../../proto/mirror.ts";
 import { someOf } from "../../operations/mirror/ends.ts";
 import { failOver, planFailover } from "../../operations/mirror/failover.ts";
-import { type OwnOffset, offsetsOnlyHere } from "../../operations/mirror/own-offsets.ts";
+import { offsetsOnlyHere } from "../../operations/mirror/own-offsets.ts";
 import { Promotion } from "../../operations/mirror/promote.ts";
 import {
-  type DivergedRange,
   findDivergence,
   recoverTopic,
   type SavedRecord,
@@ -26,6 +24,7 @@ import { jsonText, visible } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
 import { patterns, type SourceFlags, withEnds, withSource, withTarget } from "./flags.ts";
 import { listText, mirrorTable, shareReporter } from "./output.ts";
+import { ownOffsetsText, saveOffsets } from "./saved-offsets.ts";
 
 interface TakeOverFlags extends ExecuteOptions {
   all?: boolean;
@@ -177,7 +176,8 @@ async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
     const { survey, inUse, isIncomplete } = await beginRecovery(ends, options);
     if (isIncomplete && (executes || survey.topics.length === 0)) process.exitCode = 1;
     const report = shareReporter();
-    const ownOffsets = await offsetsOnlyHere(ends, new Set(survey.topics.map(({ name }) => name)));
+    const present = survey.topics.filter(({ action }) => action !== "deleted");
+    const ownOffsets = await offsetsOnlyHere(ends, new Set(present.map(({ name }) => name)));
     for (const topic of survey.topics) {
       const onProgress = (share: number): void => report(`comparing ${topic.name}`, share);
       // The id keeps the file of an earlier recovery from being overwritten.
@@ -185,15 +185,16 @@ async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
       let saved = 0;
       const own = ownOffsets.filter((one) => one.topic === topic.name);
       const offsetsFile = own.length === 0 ? null : file.replace(/jsonl$/, "offsets.csv");
-      const save: SaveRecords = async (batches, ranges) => {
+      const save: SaveRecords = async (batches) => {
         saved = await saveRecords(file, batches);
-        if (offsetsFile) await saveOffsets(offsetsFile, own, ranges);
+      };
+      const onCompared = async (sameEnds: readonly number[]): Promise<void> => {
+        if (offsetsFile) await saveOffsets(offsetsFile, own, sameEnds);
       };
       const ranges = await (executes
-        ? recoverTopic(ends, topic, survey, { save, onProgress })
-        : findDivergence(ends, topic, survey, onProgress));
-      if (offsetsFile && executes && ranges === null) await saveOffsets(offsetsFile, own, []);
-      if (offsetsFile) onMessage(ownOffsetsText(own, offsetsFile, executes));
+        ? recoverTopic(ends, topic, survey, { save, onProgress, onCompared })
+        : findDivergence(ends, topic, survey, { onProgress }));
+      if (offsetsFile) onMessage(ownOffsetsText(own, offsetsFile, executes ? flags : null));
       results.push({
         topic: topic.name,
         isInPlace: ranges === null,
@@ -214,29 +215,6 @@ async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
   if (results.length === 0) return;
   if (intact.length > 0) print(`nothing to save or delete: ${someOf(intact)}`);
   progress(executes ? "`ottla mirror run` now copies these topics" : notExecuted);
-}
-
-function ownOffsetsText(own: readonly OwnOffset[], file: string, isSaved: boolean): string {
-  const groups = someOf([...new Set(own.map(({ groupId }) => groupId))]);
-  const start = `warning: these groups have offsets in ${own[0]!.topic} that the source lacks: ${groups}`;
-  if (!isSaved) return `${start}. They would be saved to ${file}`;
-  const reset = `ottla group reset GROUP --from-file ${typedCommand([file])} --execute`;
-  return `${start}. The copy replaces them. To keep them, run \`${reset}\` with the source's address`;
-}
-
-/** Writes the lines that `ottla group reset --from-file` reads. */
-async function saveOffsets(
-  path: string,
-  own: readonly OwnOffset[],
-  ranges: readonly DivergedRange[],
-): Promise<void> {
-  const lines = own.map(({ groupId, topic, partition, offset }) => {
-    // From there on the source has other records, which the group must not skip.
-    const limit = ranges.find((one) => one.partition === partition)?.from ?? offset;
-    return `"${groupId.replaceAll('"', '""')}",${topic},${partition},${Math.min(offset, limit)}\n`;
-  });
-  await mkdir(dirname(path), { recursive: true });
-  await writeFile(path, lines.join(""), { mode: 0o600, flush: true });
 }
 
 /** Writes the lines that `ottla produce --records` reads. Returns their number. */

@@ -9,9 +9,9 @@ export function setAdviceNote(text: string | null): void {
   note = text;
 }
 
-/** Call it after printing a message. The note appears at most once. */
+/** Call it after printing a message. The note appears at most once, and not for a command with an address. */
 export function noteIfAdvice(message: string): void {
-  if (note === null || !/\bottla [a-z]/.test(message)) return;
+  if (note === null || !/\bottla [a-z](?![^`\n]* --bootstrap )/.test(message)) return;
   process.stderr.write(`note: ${visible(note)}\n`);
   note = null;
 }

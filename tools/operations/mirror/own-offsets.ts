@@ -8,6 +8,7 @@ import type { MirrorEnds } from "./ends.ts";
 
 export interface OwnOffset extends TopicPartition {
   readonly groupId: string;
+  readonly isShareGroup: boolean;
   /** The start offset in a share group. */
   readonly offset: number;
 }
@@ -26,9 +27,9 @@ export async function offsetsOnlyHere(
 }
 
 async function offsetsOf(calls: AdminCalls, ids: readonly string[]): Promise<OwnOffset[]> {
-  return (await surveyGroups(calls, ids)).flatMap(({ groupId, offsets }) =>
+  return (await surveyGroups(calls, ids)).flatMap(({ groupId, offsets, shared }) =>
     (offsets instanceof Error ? [] : offsets).flatMap(({ topic, partition, offset }) =>
-      offset !== null && offset >= 0 ? [{ groupId, topic, partition, offset }] : [],
+      offset !== null && offset >= 0 ? [{ groupId, isShareGroup: !!shared, topic, partition, offset }] : [],
     ),
   );
 }

@@ -29,10 +29,14 @@ export interface SavedRecord extends ReadRecord, TopicPartition {
 }
 
 /** Must have the records on stable storage when it resolves. */
-export type SaveRecords = (
-  batches: AsyncIterable<SavedRecord[]>,
-  ranges: readonly DivergedRange[],
-) => Promise<void>;
+export type SaveRecords = (batches: AsyncIterable<SavedRecord[]>) => Promise<void>;
+
+interface RecoveryHooks {
+  readonly save: SaveRecords;
+  readonly onProgress?: (share: number) => void;
+  /** Runs before the topic changes. Gets, by partition, the offset up to which both ends agree. */
+  readonly onCompared?: (sameEnds: readonly number[]) => Promise<void>;
+}
 
 /** Without patterns, the topics that a mirror cannot copy, and those that have failed over to the target. */
 export function recoverable(survey: Survey, patterns: readonly string[]): SurveyedTopic[] {
@@ -74,7 +78,7 @@ export async function findDivergence(
   ends: MirrorEnds,
   topic: SurveyedTopic,
   survey: Survey,
-  onProgress?: (share: number) => void,
+  { onProgress, onCompared }: Omit<RecoveryHooks, "save"> = {},
 ): Promise<DivergedRange[] | null> {
   if (topic.action === "deleted") return null;
   const isRelated = areRelated(topic, survey);
@@ -83,14 +87,15 @@ export async function findDivergence(
   const starts = await offsetsOf(ends.target, partitions, "start");
   const stable = await offsetsOf(ends.target, partitions, "stable");
   const logEnds = await offsetsOf(ends.target, partitions, "end");
-  const ranges = partitions.map((one, at): DivergedRange => {
+  const sameEnds = partitions.map((_, at) => {
     const { sameEnd = 0, difference = null } = compared[at] ?? {};
-    return {
-      ...one,
-      from: Math.max(starts[at]!, Math.min(sameEnd, difference?.offset ?? sameEnd)),
-      end: logEnds[at]!,
-    };
+    return Math.min(sameEnd, difference?.offset ?? sameEnd);
   });
+  // Without a common batch, the two may have parted anywhere before the copy's start.
+  await onCompared?.(sameEnds.map((end, at) => (end > (compared[at]?.start ?? 0) ? end : 0)));
+  const ranges = partitions.map(
+    (one, at): DivergedRange => ({ ...one, from: Math.max(starts[at]!, sameEnds[at]!), end: logEnds[at]! }),
+  );
   // The marker of an open transaction would come back with another producer id.
   const canContinue = ranges.every(
     ({ from, end }, at) => from >= end && stable[at] === end && !compared[at]?.difference,
@@ -103,7 +108,7 @@ export async function recoverTopic(
   ends: MirrorEnds,
   topic: SurveyedTopic,
   survey: Survey,
-  { save, onProgress }: { save: SaveRecords; onProgress?: (share: number) => void },
+  hooks: RecoveryHooks,
 ): Promise<DivergedRange[] | null> {
   const { target } = ends;
   const present = topic.target!;
@@ -117,12 +122,12 @@ export async function recoverTopic(
   const now = async (): Promise<Survey> => ({ ...survey, mirrors: await describeMirrors(target) });
   const held = { ...present, mirror: heldMirror(topic, survey) };
   await logsInState(target, [held], "FAILED");
-  const ranges = await findDivergence(ends, topic, survey, onProgress);
+  const ranges = await findDivergence(ends, topic, survey, hooks);
   if (ranges === null) {
     await alterMirrors(target, [changeOf(held, newMirror(topic, await now()))]);
     return null;
   }
-  await save(recordsIn(ends, ranges), ranges);
+  await hooks.save(recordsIn(ends, ranges));
   const [selection] = bySelection(survey, [topic]).keys();
   if (areRelated(topic, survey)) await keepLayout(ends, topic, selection!);
   // This fails if someone has made the topic writable meanwhile.
