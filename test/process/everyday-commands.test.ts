@@ -152,6 +152,21 @@ describe("profiles", () => {
     expect(await clusterOf(`--bootstrap ${staging.bootstrap}`)).toBe("staging");
   });
 
+  it("a login on the command line is not mixed with the profile's", async () => {
+    writeFileSync(join(home, "password"), "secret-word");
+    await run(
+      `profile set secured --bootstrap ${staging.bootstrap} --user ada --password-file ${home}/password`,
+    );
+    expect((await run("whoami --profile secured --user bob")).err).toContain("--user needs a password");
+    const mixed = await run(`whoami --profile secured --command-config ${home}/client.properties`);
+    expect(mixed).toMatchObject({
+      code: 2,
+      err: expect.stringContaining("both --profile and --command-config"),
+    });
+    vi.stubEnv("OTTLA_TLS", "false");
+    expect(await clusterOf()).toBe("production");
+  });
+
   it("a missing or damaged profile stops the command, instead of leading to another cluster", async () => {
     expect((await run("topic list --profile prod")).err).toContain(
       "no profile prod, only production, staging",

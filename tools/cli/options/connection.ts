@@ -35,7 +35,7 @@ export function withKafkaSpelling(bootstrap: Option): Option {
  */
 export function withConnection(command: Command, bootstrap: Option, namesCluster?: NamesCluster): Command {
   command.addOption(withKafkaSpelling(bootstrap));
-  return addSecurityFlags(withProfile(command, bootstrap, namesCluster));
+  return withProfile(addSecurityFlags(command), bootstrap, namesCluster);
 }
 
 /**

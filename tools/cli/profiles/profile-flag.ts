@@ -6,7 +6,7 @@
 import { type Command, Option, type OptionValues } from "commander";
 import { setAdviceNote } from "../output/advice-note.ts";
 import { UsageError } from "../usage-error.ts";
-import { profileFlags, readProfile, storedCurrent } from "./profile-files.ts";
+import { type Profile, profileFlags, readProfile, storedCurrent } from "./profile-files.ts";
 
 /** True if a flag of this command, other than the connection flags, names its cluster. */
 export type NamesCluster = (flags: OptionValues) => boolean;
@@ -38,6 +38,10 @@ export function withProfile(command: Command, bootstrap: Option, namesCluster?: 
     const isNamed = namesCluster?.(command.opts()) === true;
     if (given !== undefined && isNamed)
       throw new UsageError("--profile cannot be combined with another option that names a cluster");
+    if (given !== undefined && isGiven(command, "commandConfig")) {
+      const remedy = "pass only one, or save the file with `ottla profile set`";
+      throw new UsageError(`both --profile and --command-config name a cluster and a login; ${remedy}`);
+    }
     const name = given ?? (usesCurrent && !isNamed ? currentUnlessNamed(command) : null);
     if (name !== null) apply(command, name);
     setAdviceNote(adviceNoteOf(command, name));
@@ -79,10 +83,15 @@ function apply(command: Command, name: string): void {
   command.setOptionValueWithSource("profile", name, command.getOptionValueSource("profile") ?? "config");
   const isOtherRegistry =
     isGiven(command, "schemaRegistry") && command.getOptionValue("schemaRegistry") !== profile.schemaRegistry;
+  const isOtherLogin = ["user", "tokenFile"].some(
+    (flag) => isGiven(command, flag) && command.getOptionValue(flag) !== profile[flag as keyof Profile],
+  );
+  const none = { user: undefined, passwordFile: undefined, tokenFile: undefined };
+  const values = isOtherLogin ? { ...profile, ...none } : profile;
   for (const flag of profileFlags) {
     if (isOtherRegistry && flag.startsWith("schemaRegistry")) continue;
     const isOfCommand = command.options.some((option) => option.attributeName() === flag);
     if (isOfCommand && !isGiven(command, flag))
-      command.setOptionValueWithSource(flag, profile[flag], "config");
+      command.setOptionValueWithSource(flag, values[flag], "config");
   }
 }
