@@ -276,20 +276,23 @@ async function readTopics({ env, worker, settings, max, warn }: PreviewDeps): Pr
   const connection = connectionOf(settings.clients, "consumer", worker.connection);
   await using admin = new AdminClient(env, connection);
   await using consumer = new ConsumerClient(env, { ...connection, isolation });
+  const names =
+    "test" in topics
+      ? (await admin.listTopics()).map(({ name }) => name).filter((name) => topics.test(name))
+      : topics;
+  const bounds = await Promise.all(names.map((topic) => boundsOf(env, admin, topic, warn)));
+  const assignments = names.flatMap((topic, at) =>
+    bounds[at]!.filter(({ start, end }) => end > start).map(({ partition, start, end }) => ({
+      topic,
+      partition,
+      from: { offset: Math.max(start, end - max) },
+      to: { offset: end },
+    })),
+  );
+  if (assignments.length === 0) return [];
   const stopping = new AbortController();
   const timer = env.clock.after(readMs, () => stopping.abort());
   try {
-    const names =
-      "test" in topics
-        ? (await admin.listTopics()).map(({ name }) => name).filter((name) => topics.test(name))
-        : topics;
-    const assignments = [];
-    for (const topic of names)
-      for (const { partition, start, end } of await boundsOf(env, admin, topic, warn)) {
-        const from = { offset: Math.max(start, end - max) };
-        if (end > start) assignments.push({ topic, partition, from, to: { offset: end } });
-      }
-    if (assignments.length === 0) return [];
     await consumer.assign(assignments);
     const found: ReadBytes[] = [];
     for await (const record of consumer.records({ signal: stopping.signal })) {

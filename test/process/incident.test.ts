@@ -92,7 +92,7 @@ async function setUp(settings: Record<string, string>): Promise<Scene> {
   const running = await runCluster({ brokers: 3, settings, schemas: true });
   const { admin, cluster } = running;
   const { bootstrap } = cluster;
-  await createTopic(admin, "clicks", 3, 1);
+  for (const topic of ["clicks", "views"]) await createTopic(admin, topic, 3, 1);
   await using producer = new Producer({ bootstrap });
   for (let at = 0; at < 10; at++)
     await producer.sendBatch(
@@ -106,7 +106,7 @@ async function setUp(settings: Record<string, string>): Promise<Scene> {
   writeFileSync(aclFile, "");
   const config = {
     "connector.class": "file-sink",
-    topics: "clicks",
+    topics: "views,clicks",
     file: join(folder, "out"),
     "value.converter": "StringConverter",
   };
