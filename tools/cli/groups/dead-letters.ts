@@ -62,7 +62,10 @@ async function sendBack(admin: Admin, groupId: string, flags: RedriveFlags): Pro
   const { redrive } = await import("../../operations/dead-letters/redrive.ts");
   const execute = isExecuted(flags);
   const stop = new AbortController();
-  const interrupt = (): void => stop.abort(new Error("interrupted; run this again to continue"));
+  const interrupt = (): void => {
+    progress("stopping after the current step; a second Ctrl-C ends it at once");
+    stop.abort(new Error("interrupted; run this again to continue"));
+  };
   // A dry run has no progress to store, so Ctrl-C ends it at once.
   const release = execute ? onStopSignal(interrupt) : null;
   const onWarning = (text: string): void => progress(`warning: ${visible(text)}`);
