@@ -233,12 +233,13 @@ describe("the memory for read-ahead", () => {
 
 it("a sequential fetch is answered from what was read ahead, with the usual checks", async () => {
   const made = await fixture();
+  const follower = made.cluster.nodes[made.leaderId === 1 ? 1 : 0]!;
+  // The follower's reads must go to its files.
+  follower.directory.appendCache.add = () => -1;
   for (let at = 0; at < 12; at++)
     await made.run(made.leader.produce(produceRequest(-1, `v${at}`), made.context()));
   await made.cluster.world.runFor(1_000);
-  // A follower has no cached appends.
-  const log = made.cluster.nodes[made.leaderId === 1 ? 1 : 0]!.log(0);
-  const read = vi.spyOn(log, "read");
+  const read = vi.spyOn(follower.log(0), "read");
   const fetch = async (offset: number, more = {}): Promise<{ found: unknown; wasAhead: boolean }> => {
     const request = fetchRequest({ offset, maxBytes: 150, ...more });
     const without = await made.run(made.other.fetch(request, made.context()));

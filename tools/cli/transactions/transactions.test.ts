@@ -31,6 +31,9 @@ function ottla(args: readonly string[], input?: string): Promise<MainEnd> {
   return runMain([...args, "--bootstrap", cluster.bootstrap], given);
 }
 
+/** The standard error of `abort`, which names its cluster first. */
+const abortErr = (line: string): string => `cluster: ${cluster.bootstrap}\n${line}\n`;
+
 const linesOf = ({ out }: MainEnd): string[] => out.trimEnd().split("\n");
 
 /** Leaves a transaction open. */
@@ -81,13 +84,16 @@ describe("transactions", () => {
 
     expect(await valuesIn(topic, "read_committed", "--stable-only")).toEqual(["plain"]);
     const planned = await ottla(["transactions", "abort", "billing-1"]);
-    expect(planned).toMatchObject({ code: 0, err: "nothing was changed; add --execute to apply this\n" });
+    expect(planned).toMatchObject({
+      code: 0,
+      err: abortErr("nothing was changed; add --execute to apply this"),
+    });
     expect(await valuesIn(topic, "read_committed", "--stable-only")).toEqual(["plain"]);
     expect(await ottla(["transactions", "abort", "billing-1", "--execute"])).toMatchObject({ code: 0 });
     expect(await valuesIn(topic, "read_committed")).toEqual(["plain", "committed"]);
     // A producer that has nothing open is left alone.
     const nothing = await ottla(["transactions", "abort", "done", "--execute"]);
-    expect(nothing.err).toBe("no transaction is open: there is nothing to abort\n");
+    expect(nothing.err).toBe(abortErr("no transaction is open: there is nothing to abort"));
     await done.transaction((tx) => tx.send({ topic, value: "more" }));
     expect(await valuesIn(topic, "read_uncommitted")).toEqual(["plain", "open", "committed", "more"]);
   });
@@ -111,12 +117,12 @@ describe("transactions", () => {
     const found = await ottla(["transactions", "hanging", "--topic", topic, "--idle-for", "0s"]);
     expect(linesOf(found)[1]).toMatch(new RegExp(`^${topic} +0 +0 +\\d+ +\\d+ +\\d+ s$`));
     const abort = ["transactions", "abort", "--hanging", "--topic", topic, "--idle-for", "0s"];
-    expect((await ottla(abort)).err).toBe("nothing was changed; add --execute to apply this\n");
+    expect((await ottla(abort)).err).toBe(abortErr("nothing was changed; add --execute to apply this"));
     const other = ["transactions", "abort", "--hanging", "--topic", `${topic}:0`, "--idle-for", "0s"];
     const missed = await ottla([...other, "--start-offset", "1", "--execute"]);
-    expect(missed.err).toBe("no hanging transactions\n");
+    expect(missed.err).toBe(abortErr("no hanging transactions"));
     expect(linesOf(await ottla([...other, "--start-offset", "0"]))).toHaveLength(2);
-    expect(await ottla([...abort, "--execute"])).toMatchObject({ code: 0, err: "aborted\n" });
+    expect(await ottla([...abort, "--execute"])).toMatchObject({ code: 0, err: abortErr("aborted") });
     await cluster.producer().send({ topic, value: "after" });
     expect(await valuesIn(topic, "read_committed")).toEqual(["after"]);
   });
