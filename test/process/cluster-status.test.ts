@@ -35,7 +35,7 @@ describe("commands on a cluster that loses its brokers", () => {
     const refused = {
       code: 1,
       out: "",
-      err: expect.stringMatching(/^ottla: no controller is active: .* broker 2 /s),
+      err: expect.stringMatching(/^ottla: no controller is active: .* broker 2 /ms),
     };
     let lost = healthy;
     // The controller steps down once it has not heard from the others for a while.
