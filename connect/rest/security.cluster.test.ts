@@ -229,7 +229,9 @@ describe("a group with TLS and logins", { timeout: 60_000 }, () => {
     };
     const fileWith = (pin: string) =>
       files.write("a.json", JSON.stringify({ ...config, user: "u", name: "a", pin }));
-    expect(await connect("apply", fileWith("first-pin"), ...access)).toBe("a  created");
+    expect(await connect("apply", fileWith("first-pin"), ...access)).toBe(
+      `a  created\nConnect worker: ${follower.url}`,
+    );
     await expect.poll(() => connect("status", "a", ...access)).toMatch(/task 0 +RUNNING/);
     expect(await connect("plan", fileWith("first-pin"), ...access)).toBe("a  up to date");
     expect(await connect("plan", fileWith("second-pin"), ...access)).toBe(
