@@ -1,9 +1,9 @@
 // shell: finds the offsets that only the target has, such as those of a group that was never mirrored. A
 // recovered topic gets the source's groups instead of its own, so these would be lost.
-import type { AdminCalls } from "../../../client/admin/admin-calls.ts";
 import { listGroups } from "../../../client/admin/group-calls.ts";
+import { hasClientCode } from "../../../client/errors.ts";
 import { type TopicPartition, topicPartitionKey } from "../../../client/topic-partition.ts";
-import { surveyGroups } from "../survey/survey.ts";
+import { type SurveyedGroup, surveyGroups } from "../survey/survey.ts";
 import type { MirrorEnds } from "./ends.ts";
 
 export interface OwnOffset extends TopicPartition {
@@ -13,21 +13,33 @@ export interface OwnOffset extends TopicPartition {
   readonly offset: number;
 }
 
-/** Groups that the login may not see are left out at the target, and count as absent at the source. */
+/**
+ * Groups that the login may not see are left out at the target, and count as absent at the source. Rejects
+ * if a coordinator of the target does not respond, because its groups would seem to have no offsets.
+ */
 export async function offsetsOnlyHere(
-  { source, target }: MirrorEnds,
+  { source, target }: Pick<MirrorEnds, "source" | "target">,
   topics: ReadonlySet<string>,
 ): Promise<OwnOffset[]> {
+  if (topics.size === 0) return [];
   const ids = (await listGroups(target, {})).map(({ groupId }) => groupId);
-  const here = (await offsetsOf(target, ids)).filter(({ topic }) => topics.has(topic));
-  const there = await offsetsOf(source, [...new Set(here.map(({ groupId }) => groupId))]);
+  const groups = await surveyGroups(target, ids);
+  const cause = groups
+    .flatMap(({ description, offsets }) => [description, offsets])
+    .find((answer) => hasClientCode(answer, "TIMED_OUT"));
+  if (cause instanceof Error) {
+    const remedy = "run this command again once `ottla cluster status` shows no problem";
+    throw new Error(`cannot save the groups' offsets, so no topic was emptied; ${remedy}: ${cause.message}`);
+  }
+  const here = offsetsIn(groups).filter(({ topic }) => topics.has(topic));
+  const there = offsetsIn(await surveyGroups(source, [...new Set(here.map(({ groupId }) => groupId))]));
   const keyOf = (one: OwnOffset): string => `${topicPartitionKey(one)} ${one.groupId}`;
   const known = new Set(there.map(keyOf));
   return here.filter((one) => !known.has(keyOf(one)));
 }
 
-async function offsetsOf(calls: AdminCalls, ids: readonly string[]): Promise<OwnOffset[]> {
-  return (await surveyGroups(calls, ids)).flatMap(({ groupId, offsets, shared }) =>
+function offsetsIn(groups: readonly SurveyedGroup[]): OwnOffset[] {
+  return groups.flatMap(({ groupId, offsets, shared }) =>
     (offsets instanceof Error ? [] : offsets).flatMap(({ topic, partition, offset }) =>
       offset !== null && offset >= 0 ? [{ groupId, isShareGroup: !!shared, topic, partition, offset }] : [],
     ),
