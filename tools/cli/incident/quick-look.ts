@@ -13,6 +13,7 @@ import { sortPartitions, type TopicPartition, topicPartitionKey } from "../../..
 import { apis } from "../../../proto/kafka/apis.ts";
 import type { MetadataResponse } from "../../../proto/kafka/generated/messages.ts";
 import { Survey } from "../../operations/survey/survey.ts";
+import { advertisedProblems } from "../options/wait-for-cluster.ts";
 import { fewNames } from "../output/gaps.ts";
 import { visible } from "../output/visible.ts";
 
@@ -27,12 +28,14 @@ export class QuickLook implements Disposable {
   readonly missing: string[] = [];
   readonly admin: AdminClient;
   readonly #env = realClientEnv({ logLevel: "error" });
+  readonly #connection: ConnectionConfig;
   readonly #survey: Survey;
   readonly #metadata: Promise<MetadataResponse>;
 
   constructor(connection: ConnectionConfig) {
     const timeouts = { connectTimeoutMs: answerMs, requestTimeoutMs: answerMs, apiTimeoutMs: answerMs };
     const options = { ...connection, ...timeouts, allowAutoTopicCreation: false };
+    this.#connection = connection;
     this.admin = new AdminClient(this.#env, options);
     this.#survey = new Survey(this.#env, options);
     const { cluster } = this.#survey.calls;
@@ -62,6 +65,11 @@ export class QuickLook implements Disposable {
     const offline = (await this.#partitions()).filter(({ leader }) => leader < 0);
     const leaderless = offline.length === 0 ? [] : [`there is no leader for ${namesOf(offline)}`];
     return [...(await Promise.all(silent)).flat(), ...leaderless];
+  }
+
+  /** True if no broker answers at the address that it advertises, although one is running. */
+  async hasOnlyWrongAddresses(): Promise<boolean> {
+    return (await advertisedProblems(this.#env, this.#connection)).length > 0;
   }
 
   /** The topics in which some partition has no leader. */

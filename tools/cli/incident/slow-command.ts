@@ -38,6 +38,8 @@ async function report(
   done.addEventListener("abort", () => look[Symbol.dispose]());
   const [troubles, text] = await Promise.all([look.troubles(), partial?.(look).catch(() => "")]);
   if (done.aborted || troubles.length + look.missing.length === 0) return;
+  // Wrong advertised addresses are no outage, and the command's own client is about to name them.
+  if ((await look.hasOnlyWrongAddresses()) || done.aborted) return;
   if (text && look.missing.length > 0) progress(`so far:\n${text}`);
   const lines = [
     ...look.missing.map((what) => `missing: ${what}`),

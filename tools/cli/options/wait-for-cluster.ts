@@ -161,7 +161,8 @@ export async function waitForAdvertised(env: ClientEnv, config: ConnectionConfig
   }
 }
 
-async function advertisedProblems(env: ClientEnv, config: ConnectionConfig): Promise<string[]> {
+/** Empty unless every broker advertises an address that does not lead to it. */
+export async function advertisedProblems(env: ClientEnv, config: ConnectionConfig): Promise<string[]> {
   const requests = parseBootstrap(config.bootstrap).map(async (server) => ({
     server,
     ...(await registeredAt(env, config, server)),
