@@ -1,7 +1,18 @@
 // test: a project in a temporary folder with the packed package. Only the declared dependencies are linked
 // from this tree, so that no network is needed, and an undeclared dependency is noticed.
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -68,6 +79,25 @@ export function install(folder: PackageFolder, specifier: string, { runsScripts 
   return path;
 }
 
+/** Unpacks the tarball at the first call. Returns the package's folder. */
+function unpacked(folder: PackageFolder): string {
+  const path = join(folder.path, "package");
+  if (!existsSync(path)) must("tar", ["-xzf", folder.tarball], folder.path);
+  return path;
+}
+
+/**
+ * Projects share the package's files through hard links, because some disks take minutes to delete a copy
+ * for each page of the manual. The manifest is copied, since npm may change it.
+ */
+function linkFiles(from: string, to: string): void {
+  mkdirSync(to, { recursive: true });
+  for (const entry of readdirSync(from, { withFileTypes: true })) {
+    const place = entry.isDirectory() ? linkFiles : entry.name === "package.json" ? cpSync : linkSync;
+    place(join(from, entry.name), join(to, entry.name));
+  }
+}
+
 export class InstalledProject {
   readonly path: string;
 
@@ -79,13 +109,13 @@ export class InstalledProject {
     const { name, files, tools } = options;
     this.path = join(folder.path, name);
     const modules = join(this.path, "node_modules");
-    mkdirSync(join(modules, "ottla"), { recursive: true });
+    mkdirSync(this.path, { recursive: true });
     if (typeof files === "string") {
       cpSync(files, this.path, { recursive: true, filter: (from) => !from.includes("node_modules") });
     } else {
       for (const [file, text] of Object.entries(files)) writeFileSync(join(this.path, file), text);
     }
-    must("tar", ["-xzf", folder.tarball, "-C", join(modules, "ottla"), "--strip-components=1"], this.path);
+    linkFiles(unpacked(folder), join(modules, "ottla"));
     const { dependencies } = JSON.parse(readFileSync(join(modules, "ottla/package.json"), "utf8"));
     for (const dependency of [...Object.keys(dependencies), ...tools]) this.#link(modules, dependency);
   }
