@@ -65,8 +65,12 @@ class Example implements AsyncDisposable {
     }
     const { code, out, err } = await ottla(args);
     expect(code, out + err).toBe(0);
+    const named = Object.entries(this.#addresses).reduce(
+      (text, [name, address]) => text.replace(`cluster: ${address}\n`, `cluster: ${name}\n`),
+      err,
+    );
     // Only `recover` writes to standard error last. A slow machine adds lines of progress.
-    const output = words[1] === "recover" ? out + err : err + out;
+    const output = words[1] === "recover" ? named.replace("\n", () => `\n${out}`) : named + out;
     return output.replaceAll(this.#saveTo, "diverged-records").replace(/^(waiting|comparing)\b.*\n/gm, "");
   }
 

@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import { freeFirstPort } from "../../base/real/free-ports.ts";
 import { Consumer, Producer } from "../../client/index.ts";
 import { rules } from "../monitoring/prometheus.ts";
-import { ottla, runCommand } from "../process/command.ts";
+import { onlyClusterName, ottla, runCommand } from "../process/command.ts";
 import { runCluster } from "../process/running-cluster.ts";
 import { temporaryFolder } from "../support/folders.ts";
 import { until } from "../support/until.ts";
@@ -70,14 +70,16 @@ describe("the commands", { timeout: 180_000 }, () => {
     const untiered = await run(cluster, "topic create u --config local.retention.ms=1000");
     expect(untiered.err).toContain("local.retention.ms has no effect without remote.storage.enable=true");
     expect(await said("set remote.log.copy.disable=true")).toContain("stay readable");
-    expect(await said("delete remote.log.copy.disable")).toBe("");
+    expect(await said("delete remote.log.copy.disable")).toMatch(onlyClusterName);
     expect(await said("delete remote.storage.enable")).toContain("stay readable");
     expect((await run(cluster, "topic describe t")).out).toContain("tiered storage (uploads are off)");
     expect(await said("set remote.log.delete.on.disable=true --validate-only")).toContain(
       "loses all records",
     );
     expect(await keysIn(cluster, "t")).toEqual(kept);
-    expect(await said("set remote.storage.enable=true remote.log.delete.on.disable=true")).toBe("");
+    expect(await said("set remote.storage.enable=true remote.log.delete.on.disable=true")).toMatch(
+      onlyClusterName,
+    );
     expect(await said("set remote.storage.enable=false")).toContain("loses all records");
     await expect.poll(() => tiersOf(cluster, "t"), patient).toEqual([]);
   });
@@ -95,7 +97,10 @@ describe("the commands", { timeout: 180_000 }, () => {
     await cluster.ready({ timeoutMs: 60_000 });
     expect(await tiersOf(cluster, "t")).toEqual([]);
     const [, remedy] = /set it again: .*?(config set .*)\n/.exec(created.err)!;
-    expect(await ottla(remedy!.split(" "))).toMatchObject({ code: 0, err: "" });
+    expect(await ottla(remedy!.split(" "))).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(onlyClusterName),
+    });
     await expect.poll(() => tiersOf(cluster, "t"), patient).toHaveLength(1);
   });
 

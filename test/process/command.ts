@@ -17,6 +17,9 @@ function endCode([code, signal]: [number | null, NodeJS.Signals | null]): number
   return code ?? 128 + constants.signals[signal!];
 }
 
+/** What a destructive command writes to standard error if it has nothing to warn of. */
+export const onlyClusterName = /^cluster: \S+\n$/;
+
 function start(args: readonly string[]): { child: ChildProcess; texts: { out: string; err: string } } {
   const child = spawn(process.execPath, [launcher, ...args], { stdio: ["ignore", "pipe", "pipe"] });
   const texts = { out: "", err: "" };

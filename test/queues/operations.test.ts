@@ -5,7 +5,7 @@ import { Admin, Producer } from "../../client/index.ts";
 import { Kafka } from "../../client/kafkajs/index.ts";
 import { Cluster } from "../../testing/index.ts";
 import { describeOnClusters } from "../conformance/cluster-kinds.ts";
-import { ottla, runCommand } from "../process/command.ts";
+import { onlyClusterName, ottla, runCommand } from "../process/command.ts";
 import { ShareMember } from "../support/share-member.ts";
 
 const patiently = { timeout: 30_000 };
@@ -71,7 +71,10 @@ describeOnClusters("operating a share group", { timeout: 120_000 }, (kind) => {
     expect(out).toMatch(new RegExp(`${name} +0 +2 +10 +6 +${counts}\n`));
     expect(out).toContain(`dead letters in ${name}-dlq: 1;`);
     expect((await command("group lag")).out).toMatch(new RegExp(`${name} +Stable +1 +1 +6 +6 +${counts}`));
-    expect(await command(`group redrive ${name} --execute`)).toMatchObject({ code: 0, err: "" });
+    expect(await command(`group redrive ${name} --execute`)).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(onlyClusterName),
+    });
     // It sends no heartbeats, so on a slow machine its session may have expired.
     await member.join();
     const start = { topic: name, partition: 0, offset: 0 };

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { Admin } from "../../client/index.ts";
 import { Cluster } from "../../testing/index.ts";
+import { onlyClusterName } from "../process/command.ts";
 import { runMain } from "../support/commands/run-main.ts";
 import { CommandsFixture } from "./commands-fixture.ts";
 
@@ -126,7 +127,10 @@ describe("ottla acl", () => {
     expect(removed).toMatchObject(failure(0, '"User:bob allow read topic:ord*" still covers'));
     expect(removed.err).toContain('"User:bob allow write topic:orders" did not exist');
     await fixture.out("acl add bob read topic:ord");
-    expect(await fixture.run("acl remove bob read topic:ord*")).toMatchObject({ code: 0, err: "" });
+    expect(await fixture.run("acl remove bob read topic:ord*")).toMatchObject({
+      code: 0,
+      err: expect.stringMatching(onlyClusterName),
+    });
     await fixture.out("acl add User:* all topic:orders --deny");
     expect(await fixture.run("acl add ann --role producer:orders")).toMatchObject(failure(0, "overrides"));
     await fixture.cluster.createTopic("app-input", { partitions: 1 });
@@ -279,7 +283,7 @@ it("quotas take a principal, and a user that does not exist gets a note", async 
   await fixture.addUser("known");
   expect(await fixture.run("quota set user:User:known producer_byte_rate=1M")).toMatchObject({
     code: 0,
-    err: "",
+    err: expect.stringMatching(onlyClusterName),
   });
   await fixture.out("quota delete user:known");
   for (const line of [
