@@ -77,6 +77,15 @@ class Trial {
             .join("\n")}`,
         );
       }
+      // Uploads stop at an open transaction, which a full disk can keep from ending.
+      for (const line of [`topic describe ${topic}`, `transactions producers ${topic}`, "cluster status"]) {
+        const { out, err } = await ottla([
+          ...line.split(" "),
+          "--bootstrap",
+          this.#running.cluster.bootstrap,
+        ]);
+        console.log(out + err);
+      }
       throw error;
     }
   }
