@@ -28,7 +28,7 @@ export async function offsetsOnlyHere(
     .flatMap(({ description, offsets }) => [description, offsets])
     .find((answer) => hasClientCode(answer, "TIMED_OUT"));
   if (cause instanceof Error) {
-    const remedy = "run this command again once `ottla cluster status` shows no problem";
+    const remedy = "run this command again once the brokers at --bootstrap respond";
     throw new Error(`cannot save the groups' offsets, so no topic was emptied; ${remedy}: ${cause.message}`);
   }
   const here = offsetsIn(groups).filter(({ topic }) => topics.has(topic));
