@@ -2,6 +2,7 @@
 // transforms, but opens no sink, stores no offset, registers no schema, and never calls a source's `onStored`
 // listeners.
 
+import { forEachAtOnce } from "../../base/for-each-at-once.ts";
 import { messageOf } from "../../base/message-of.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
@@ -29,6 +30,8 @@ import type { WorkerContext } from "./start-task.ts";
 /** How long to wait for the first record. */
 const readMs = 10_000;
 const leaderMs = 3_000;
+/** A pattern can match thousands of topics, whose lookups must not queue for longer than `leaderMs`. */
+const topicsAtOnce = 32;
 /** How long to wait for each further record, and for a source to close. */
 const idleMs = 2_000;
 
@@ -280,14 +283,20 @@ async function readTopics({ env, worker, settings, max, warn }: PreviewDeps): Pr
     "test" in topics
       ? (await admin.listTopics()).map(({ name }) => name).filter((name) => topics.test(name))
       : topics;
-  const bounds = await Promise.all(names.map((topic) => boundsOf(env, admin, topic, warn)));
-  const assignments = names.flatMap((topic, at) =>
-    bounds[at]!.filter(({ start, end }) => end > start).map(({ partition, start, end }) => ({
-      topic,
-      partition,
-      from: { offset: Math.max(start, end - max) },
-      to: { offset: end },
-    })),
+  const bounds = new Map<string, Awaited<ReturnType<typeof boundsOf>>>();
+  await forEachAtOnce(names, topicsAtOnce, async (topic) => {
+    bounds.set(topic, await boundsOf(env, admin, topic, warn));
+  });
+  const assignments = names.flatMap((topic) =>
+    bounds
+      .get(topic)!
+      .filter(({ start, end }) => end > start)
+      .map(({ partition, start, end }) => ({
+        topic,
+        partition,
+        from: { offset: Math.max(start, end - max) },
+        to: { offset: end },
+      })),
   );
   if (assignments.length === 0) return [];
   const stopping = new AbortController();
