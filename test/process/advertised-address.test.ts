@@ -1,8 +1,11 @@
 // test: what commands say when a broker advertises an address that does not lead to it.
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { freeFirstPort } from "../../base/real/free-ports.ts";
+import { QuickLook } from "../../tools/cli/incident/quick-look.ts";
+import { reportIfSlow } from "../../tools/cli/incident/slow-command.ts";
+import { until } from "../support/until.ts";
 import { ottla } from "./command.ts";
 import { runCluster } from "./running-cluster.ts";
 
@@ -34,10 +37,12 @@ async function expectNamed(address: string, reason: string): Promise<void> {
     expect(await ottla([...command.split(" "), ...at]), command).toMatchObject({ code: 0 });
 }
 
+/** A development cluster leaves the fourth port of each ten unused. */
+const unusedAddress = async (): Promise<string> => `127.0.0.1:${(await freeFirstPort("127.0.0.1", 1)) + 3}`;
+
 describe("commands name the advertised address and the setting", { timeout: 180_000 }, () => {
   it("when nothing listens there", async () => {
-    // A development cluster leaves the fourth port of each ten unused.
-    await expectNamed(`127.0.0.1:${(await freeFirstPort("127.0.0.1", 1)) + 3}`, "ECONNREFUSED");
+    await expectNamed(await unusedAddress(), "ECONNREFUSED");
   });
 
   it("when nothing answers there", async () => {
@@ -75,4 +80,20 @@ describe("commands name the advertised address and the setting", { timeout: 180_
     await expectNamed(other.cluster.bootstrap, "a broker of another cluster");
     expect(await other.admin.listTopics({ internal: true })).toEqual([]);
   });
+});
+
+it("a slow command reports no outage if only the advertised address is wrong", {
+  timeout: 180_000,
+}, async () => {
+  await using running = await runCluster({
+    brokers: 1,
+    settings: { "advertised.listeners": `PLAINTEXT://${await unusedAddress()}` },
+  });
+  using troubles = vi.spyOn(QuickLook.prototype, "troubles");
+  using dispose = vi.spyOn(QuickLook.prototype, Symbol.dispose);
+  using write = vi.spyOn(process.stderr, "write");
+  using _ = reportIfSlow({ bootstrap: running.cluster.bootstrap });
+  await until("the report has ended", () => dispose.mock.calls.length > 0);
+  expect(troubles).toHaveResolvedWith([expect.stringContaining("does not respond")]);
+  expect(write).not.toHaveBeenCalledWith(expect.stringContaining("keeps trying"));
 });

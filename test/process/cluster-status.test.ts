@@ -35,7 +35,10 @@ describe("commands on a cluster that loses its brokers", () => {
     const refused = {
       code: 1,
       out: "",
-      err: expect.stringMatching(/^ottla: no controller is active: .* broker 2 /ms),
+      // A command that waits for a while first names what is unavailable.
+      err: expect.stringMatching(
+        /^(?:(?:warning: .*\n)+this command keeps trying.*\n)?ottla: no controller is active: [\s\S]* broker 2 /,
+      ),
     };
     let lost = healthy;
     // The controller steps down once it has not heard from the others for a while.

@@ -155,6 +155,23 @@ it("previews a sink of a missing topic without creating it", async () => {
   expect((await worker.herder.state.admin.listTopics()).map(({ name }) => name)).not.toContain("missing");
 });
 
+it("previews a pattern that matches more topics than are looked up at once", async () => {
+  const names = Array.from({ length: 40 }, (_, at) => `many.${at + 10}`);
+  await Promise.all(names.map((name) => cluster.createTopic(name, { partitions: 1 })));
+  await cluster
+    .producer()
+    .sendBatch([names[0]!, names.at(-1)!].map((topic) => ({ topic, value: `in ${topic}` })));
+  const file = join(folder, "many.json");
+  const config = {
+    "topics.regex": "many\\..*",
+    file: join(folder, "many.txt"),
+    "value.converter": "StringConverter",
+  };
+  writeFileSync(file, JSON.stringify({ name: "m", "connector.class": "file-sink", ...config }));
+  const out = await connect("preview", file, "--bootstrap", cluster.bootstrap);
+  for (const value of ["in many.10", "in many.49"]) expect(out).toContain(value);
+});
+
 it("status shows the warnings of a task and of its configuration, without secrets", async () => {
   await worker.put({
     name: "weak",
