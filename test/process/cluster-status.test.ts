@@ -5,6 +5,9 @@ import { until } from "../support/until.ts";
 import { ottla } from "./command.ts";
 import { createTopic, runCluster } from "./running-cluster.ts";
 
+/** What a command says first if it has to wait. */
+const slowReport = /(?:warning: .*\n)+this command keeps trying.*\n/;
+
 describe("commands on a cluster that loses its brokers", () => {
   it("name the missing brokers, and say when there is no active controller", {
     timeout: 180_000,
@@ -35,10 +38,7 @@ describe("commands on a cluster that loses its brokers", () => {
     const refused = {
       code: 1,
       out: "",
-      // A command that waits for a while first names what is unavailable.
-      err: expect.stringMatching(
-        /^(?:(?:warning: .*\n)+this command keeps trying.*\n)?ottla: no controller is active: [\s\S]* broker 2 /,
-      ),
+      err: expect.stringMatching(`^(?:${slowReport.source})?ottla: no controller is active: [^]* broker 2 `),
     };
     let lost = healthy;
     // The controller steps down once it has not heard from the others for a while.
