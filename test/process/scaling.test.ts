@@ -8,7 +8,7 @@ import type { Admin } from "../../client/index.ts";
 import { SteadyLoad } from "../../tools/cli/failover/steady-load.ts";
 import { EverythingAtWork, fewPartitions } from "../operator/everything-at-work.ts";
 import { until } from "../support/until.ts";
-import { ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";
+import { onlyClusterName, ottla, ottlaJson, type RunningCommand, runCommand } from "./command.ts";
 import { createTopic, inSync, runCluster, temporaryFolder } from "./running-cluster.ts";
 
 const topic = "orders";
@@ -68,7 +68,7 @@ describe("scaling out and in", () => {
     const warningsOf = async (...ids: string[]) =>
       (await ottla(["broker", "drain", ...ids, "--dry-run", ...at])).err;
     expect(await warningsOf("1", "2", "3")).toContain("no other running broker serves the schema registry");
-    expect(await warningsOf("1")).toBe("");
+    expect(await warningsOf("1")).toMatch(onlyClusterName);
 
     process.kill(five.pid, "SIGKILL");
     await work.progress();
