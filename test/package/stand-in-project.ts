@@ -43,6 +43,8 @@ export function switchToStandIn(path: string, tool: PackageManager, ottla: strin
   for (const line of commands) shell(line);
   for (const file of globSync("{node_modules,.pnp.cjs}", { cwd: path }))
     rmSync(join(path, file), { recursive: true });
+  // `npm ci` reads another cached list of versions than `npm install`, and it may lack those just locked.
+  env.npm_config_prefer_offline = "false";
   shell(typedCommand([name, ...fromLockFile]));
   return shell;
 }
