@@ -9,6 +9,7 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Random;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -22,6 +23,9 @@ public class Writers {
   static final byte[] noise = new byte[1 << 20];
   static final AtomicLong committedBytes = new AtomicLong();
   static final AtomicLong abortedRecords = new AtomicLong();
+  /** By writer: the committed bytes when its open transaction began. */
+  static final Map<Integer, Long> openSince = new ConcurrentHashMap<>();
+  static final long leadBytesMax = 50_000_000;
   static volatile boolean isOver;
 
   public static void main(String[] args) throws Exception {
@@ -59,6 +63,9 @@ public class Writers {
       if (isTransactional) retry(producer::initTransactions);
       long count = 0;
       while (!isOver) {
+        openSince.remove(writer);
+        waitForSlowTransactions();
+        if (isTransactional) openSince.put(writer, committedBytes.get());
         long startMs = System.currentTimeMillis();
         int records = 1 + random.nextInt(1_500);
         boolean aborts = isTransactional && random.nextInt(5) == 0;
@@ -83,11 +90,21 @@ public class Writers {
         System.out.println("bytes " + committedBytes.addAndGet(bytes));
         Thread.sleep(Math.max(0, startMs + (long) (1_000 * bytes / bytesPerSecond) - System.currentTimeMillis()));
       }
+      openSince.remove(writer);
       for (int partition = 0; partition < partitions; partition++)
         System.out.println("count " + partition + " " + writer + " " + count);
     } catch (KafkaException | InterruptedException error) {
       fail(error);
     }
+  }
+
+  /**
+   * Uploads stop at an open transaction, as in Kafka. If the other writers filled a small disk behind it,
+   * it could not send its remaining records, and all writers would wait for its timeout.
+   */
+  static void waitForSlowTransactions() throws InterruptedException {
+    while (openSince.values().stream().anyMatch(since -> committedBytes.get() - since > leadBytesMax))
+      Thread.sleep(20);
   }
 
   /** After a timeout the outcome is unknown, and the only valid call is the same one. */
