@@ -23,13 +23,37 @@ export async function saveOffsets(
 }
 
 /** `source` is null in a dry run. */
-export function ownOffsetsText(own: readonly OwnOffset[], file: string, source: SourceFlags | null): string {
-  const namesOf = (some: readonly OwnOffset[]): string =>
-    someOf([...new Set(some.map(({ groupId }) => groupId))]);
+export function ownOffsetsWarnings(
+  own: readonly OwnOffset[],
+  file: string,
+  source: SourceFlags | null,
+): string[] {
+  const confirmed = own.filter(({ isConfirmed }) => isConfirmed);
+  const others = own.filter(({ isConfirmed }) => !isConfirmed);
+  return [
+    ...(confirmed.length > 0 ? [confirmedText(confirmed, file, source)] : []),
+    ...(others.length > 0 ? [unconfirmedText(others, file, source !== null)] : []),
+  ];
+}
+
+const namesOf = (own: readonly OwnOffset[]): string =>
+  someOf([...new Set(own.map(({ groupId }) => groupId))]);
+
+/** It suggests no reset, which could rewind a group that has continued on the source. */
+function unconfirmedText(own: readonly OwnOffset[], file: string, isSaved: boolean): string {
+  return (
+    `warning: the source did not report whether these groups have offsets in ${own[0]!.topic}: ` +
+    `${namesOf(own)}. Their offsets here ${isSaved ? "are" : "would be"} saved to ${file}. ` +
+    "Use that file only if `ottla group describe` shows none at the source"
+  );
+}
+
+function confirmedText(own: readonly OwnOffset[], file: string, source: SourceFlags | null): string {
   const { topic } = own[0]!;
   const start = `warning: these groups have offsets in ${topic} that the source lacks: ${namesOf(own)}`;
   if (source === null) return `${start}. They would be saved to ${file}`;
-  const login = source.fromConfig ? ["--command-config", source.fromConfig] : [];
+  // The login in --from-config usually may only describe groups.
+  const login = source.fromConfig ? ["--command-config", "LOGIN"] : [];
   const commands = [...Map.groupBy(own, ({ isShareGroup }) => isShareGroup)].map(([isShare, some]) => {
     const flags = [
       ...(isShare ? ["--share"] : []),
@@ -42,5 +66,6 @@ export function ownOffsetsText(own: readonly OwnOffset[], file: string, source: 
     return `for ${namesOf(some)}, run \`ottla group reset GROUP ${typedCommand(flags)} --execute\``;
   });
   const effect = "The copy replaces them. To resume on the source, no later than the last common record";
-  return `${start}. ${effect}: ${commands.join("; ")}`;
+  const rights = source.fromConfig ? ". LOGIN is a file with a login that has READ on the group" : "";
+  return `${start}. ${effect}: ${commands.join("; ")}${rights}`;
 }

@@ -24,7 +24,7 @@ import { jsonText, visible } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
 import { patterns, type SourceFlags, withEnds, withSource, withTarget } from "./flags.ts";
 import { listText, mirrorTable, shareReporter } from "./output.ts";
-import { ownOffsetsText, saveOffsets } from "./saved-offsets.ts";
+import { ownOffsetsWarnings, saveOffsets } from "./saved-offsets.ts";
 
 interface TakeOverFlags extends ExecuteOptions {
   all?: boolean;
@@ -177,7 +177,10 @@ async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
     if (isIncomplete && (executes || survey.topics.length === 0)) process.exitCode = 1;
     const report = shareReporter();
     const present = survey.topics.filter(({ action }) => action !== "deleted");
-    const ownOffsets = await offsetsOnlyHere(ends, new Set(present.map(({ name }) => name)));
+    const ownOffsets = await offsetsOnlyHere(ends, new Set(present.map(({ name }) => name)), {
+      mayBeIncomplete: options.force || !executes,
+      onMessage,
+    });
     for (const topic of survey.topics) {
       const onProgress = (share: number): void => report(`comparing ${topic.name}`, share);
       // The id keeps the file of an earlier recovery from being overwritten.
@@ -194,7 +197,7 @@ async function recover(topics: string[], flags: RecoverFlags): Promise<void> {
       const ranges = await (executes
         ? recoverTopic(ends, topic, survey, { save, onProgress, onCompared })
         : findDivergence(ends, topic, survey, { onProgress }));
-      if (offsetsFile) onMessage(ownOffsetsText(own, offsetsFile, executes ? flags : null));
+      if (offsetsFile) ownOffsetsWarnings(own, offsetsFile, executes ? flags : null).forEach(onMessage);
       results.push({
         topic: topic.name,
         isInPlace: ranges === null,
