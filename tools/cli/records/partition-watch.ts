@@ -13,6 +13,8 @@ import { progress } from "../output/print.ts";
 
 /** How long a leader has to answer, which also covers an election. */
 const answerMs = 2_500;
+/** How long a lookup continues after that, to find out whether the leader is merely slow. */
+const lateAnswerMs = 30_000;
 const intervalMs = 3_000;
 
 export interface Availability {
@@ -29,11 +31,13 @@ export class PartitionWatch implements Disposable {
   readonly #topics: readonly string[];
   readonly #chosen: ReadonlySet<number> | null;
   readonly #closed = new AbortController();
+  /** By leader: how long its last successful lookup took. */
+  readonly #tookMs = new Map<number, number>();
   #reported = "";
 
   /** `chosen` is null for all partitions. */
   constructor(flags: ConnectionFlags, topics: readonly string[], chosen: readonly number[] | null) {
-    const settings = { ...connectionOf(flags), apiTimeoutMs: answerMs, allowAutoTopicCreation: false };
+    const settings = { ...connectionOf(flags), apiTimeoutMs: lateAnswerMs, allowAutoTopicCreation: false };
     this.#calls = new AdminCalls(this.#env, readAdminOptions(settings));
     this.#topics = topics;
     this.#chosen = chosen && new Set(chosen);
@@ -57,7 +61,7 @@ export class PartitionWatch implements Disposable {
         .map(({ partition }) => ({ topic, partition })),
     );
     const groups = [...Map.groupBy(all, leaderOf).values()];
-    const answers = await Promise.all(groups.map((led) => this.#answers(led)));
+    const answers = await Promise.all(groups.map((led) => this.#answers(leaderOf(led[0]!), led)));
     const missing = groups.filter((_, at) => !answers[at]).flat();
     if (!this.#closed.signal.aborted) this.#report(missing);
     return { available: groups.filter((_, at) => answers[at]).flat(), missing };
@@ -74,13 +78,19 @@ export class PartitionWatch implements Disposable {
     }
   }
 
-  async #answers(led: readonly TopicPartition[]): Promise<boolean> {
+  async #answers(leader: number, led: readonly TopicPartition[]): Promise<boolean> {
+    const { clock } = this.#env;
+    const startMs = clock.monotonicMs();
     const lookUp = this.#calls.listOffsets(led.map((one) => ({ ...one, timestamp: listOffsetsAt.earliest })));
     const answered = lookUp.then(
-      () => true,
+      () => {
+        if (leader >= 0) this.#tookMs.set(leader, clock.monotonicMs() - startMs);
+        return true;
+      },
       (error) => !hasClientCode(error, "TIMED_OUT"),
     );
-    return await withTimeout(this.#env.clock, answerMs, answered, () => false);
+    const patienceMs = Math.max(answerMs, 2 * (this.#tookMs.get(leader) ?? 0));
+    return await withTimeout(clock, patienceMs, answered, () => false);
   }
 
   #report(missing: readonly TopicPartition[]): void {
