@@ -88,6 +88,22 @@ describe("consume", () => {
     await fc.assert(check, { numRuns: 12 });
   });
 
+  it("--last is not misled by a late record at the end of a partition", async () => {
+    await createTopic(staging, "late", 2);
+    await using producer = new Producer({ bootstrap: staging.bootstrap });
+    const hoursAgo = [
+      [26, 25, 24],
+      [2, 1, 48],
+    ];
+    for (const [partition, ages] of hoursAgo.entries())
+      for (const hours of ages) {
+        const timestamp = Date.now() - hours * 3_600_000;
+        await producer.send({ topic: "late", partition, timestamp, value: `${hours}` });
+      }
+    expect(await valuesOf("late --last 3")).toEqual(["2", "1", "48"]);
+    expect(await valuesOf("late --last 1")).toEqual(["48"]);
+  });
+
   it("takes ages as times, and counts a negative offset from each partition's end", async () => {
     await createTopic(staging, "ages", 2);
     await using producer = new Producer({ bootstrap: staging.bootstrap });
@@ -194,6 +210,19 @@ describe("profiles", () => {
     expect((await atStaging("consume absent")).err).toContain("--bootstrap to a suggested command");
     expect((await run("consume absent")).err).not.toContain("note:");
     expect((await run("topic list --profile staging")).err).toBe("");
+  });
+
+  it("the secret of another registry is neither stored nor sent to the profile's", async () => {
+    const stored = await atStaging("profile set staging --schema-registry ada:secret@localhost:1");
+    expect(stored).toMatchObject({ code: 2, err: expect.stringContaining("stores no passwords") });
+    await atStaging(`profile set staging --schema-registry ${staging.schemaRegistry}`);
+    vi.stubEnv("OTTLA_SCHEMA_REGISTRY", production.schemaRegistry);
+    expect((await run("schemas list --profile staging")).code).toBe(0);
+    vi.stubEnv("OTTLA_SCHEMA_REGISTRY_TOKEN", "of-production");
+    const refused = await run("schemas list --profile staging");
+    expect(refused).toMatchObject({ code: 2, err: expect.stringContaining("OTTLA_SCHEMA_REGISTRY_TOKEN") });
+    vi.stubEnv("OTTLA_SCHEMA_REGISTRY", undefined);
+    expect((await run("schemas list --profile staging")).code).toBe(0);
   });
 
   it("a registry or user in the environment is neither ignored nor mixed with the profile", async () => {

@@ -78,11 +78,24 @@ function adviceNoteOf(command: Command, applied: string | null): string | null {
   return `add ${flags} to a suggested command, or it goes to ${other}`;
 }
 
+/** A registry's secret comes only from the environment, where it may be meant for another registry. */
+function checkRegistrySecret(name: string, { schemaRegistry, schemaRegistryUser }: Profile): void {
+  const other = process.env.OTTLA_SCHEMA_REGISTRY;
+  const secret = `OTTLA_SCHEMA_REGISTRY_${schemaRegistryUser ? "PASSWORD" : "TOKEN"}`;
+  if (!schemaRegistry || !other || other === schemaRegistry || !process.env[secret]) return;
+  throw new UsageError(
+    `${secret} would be sent to the registry of profile ${name}, but OTTLA_SCHEMA_REGISTRY names another ` +
+      "one; unset the secret, or OTTLA_SCHEMA_REGISTRY if the secret is meant for the profile",
+  );
+}
+
 function apply(command: Command, name: string): void {
   const profile = readProfile(name);
   command.setOptionValueWithSource("profile", name, command.getOptionValueSource("profile") ?? "config");
   const isOtherRegistry =
     isGiven(command, "schemaRegistry") && command.getOptionValue("schemaRegistry") !== profile.schemaRegistry;
+  const usesRegistry = command.options.some((option) => option.attributeName() === "schemaRegistry");
+  if (usesRegistry && !isGiven(command, "schemaRegistry")) checkRegistrySecret(name, profile);
   const isOtherLogin = ["user", "tokenFile"].some(
     (flag) => isGiven(command, flag) && command.getOptionValue(flag) !== profile[flag as keyof Profile],
   );

@@ -65,7 +65,7 @@ function save(name: string, command: Command): void {
     if (statSync(flags[flag], { throwIfNoEntry: false })?.isFile() !== true)
       throw new UsageError(`${long} must name a file that exists, because the profile stores its path`);
   }
-  if (/\/\/[^/,]*@/.test(flags.schemaRegistry ?? ""))
+  if (/(^|,|\/\/)[^/,]*@/.test(flags.schemaRegistry ?? ""))
     throw new UsageError(
       "a profile stores no passwords; use --schema-registry-user instead of a login in the URL",
     );

@@ -22,7 +22,7 @@ interface Item {
   readonly record: ConsumerRecord;
 }
 
-const firstWindowMax = 16;
+const firstWindow = 16;
 /** Windows grow eightfold until those of all partitions together have about this size. */
 const loadedBytesMax = 64 * 1024 * 1024;
 const recordOverheadBytes = 200;
@@ -34,7 +34,7 @@ export async function printLast(
   { partitions, last }: { readonly partitions: number[] | null; readonly last: number },
   { printer, signal }: Destination,
 ): Promise<void> {
-  const tails = await tailsOf(log, log.chosen(partitions), last);
+  const tails = await tailsOf(log, log.chosen(partitions));
   const merge = new TimeMerge<Tail, Item>(tails);
   const found: Output[] = [];
   let reportedMs = performance.now();
@@ -62,7 +62,7 @@ export async function printLast(
   for (const content of found.reverse()) await printNext(content);
 }
 
-async function tailsOf(log: TopicLog, partitions: readonly number[], last: number): Promise<Tail[]> {
+async function tailsOf(log: TopicLog, partitions: readonly number[]): Promise<Tail[]> {
   const ends = await log.requireOffsets(partitions, "end");
   const highs = await log.requireOffsets(partitions, "readable");
   const lows = await log.requireOffsets(partitions, "start");
@@ -71,12 +71,11 @@ async function tailsOf(log: TopicLog, partitions: readonly number[], last: numbe
     const names = partitionsText(held.map((partition) => ({ topic: log.name, partition })));
     progress(`note: an open transaction holds back the newest records of ${names}`);
   }
-  const window = Math.min(firstWindowMax, Math.ceil(last / partitions.length) + 1);
   return partitions.map((partition) => ({
     partition,
     low: lows.get(partition)!,
     high: highs.get(partition)!,
-    window,
+    window: firstWindow,
   }));
 }
 
@@ -88,7 +87,7 @@ async function loadWindows(
   bytesMax: number,
 ): Promise<Map<Tail, Item[]>> {
   const startOf = ({ low, high, window }: Tail): number => Math.max(low, high - window);
-  const byPartition = new Map(tails.map((tail) => [tail.partition, [] as Item[]]));
+  const windows = new Map(tails.map((tail) => [tail.partition, new Window(startOf(tail), bytesMax)]));
   await consumer.assign(
     tails.map((tail) => ({
       topic,
@@ -97,18 +96,43 @@ async function loadWindows(
       to: { offset: tail.high },
     })),
   );
-  for await (const record of consumer.records())
-    byPartition.get(record.partition)!.push({ timestamp: -record.timestamp, record });
+  for await (const record of consumer.records()) windows.get(record.partition)!.add(record);
   return new Map(
     tails.map((tail) => {
-      const items = byPartition.get(tail.partition)!.reverse();
-      const bytes = items.reduce(
-        (sum, { record }) => sum + (record.value?.length ?? 0) + recordOverheadBytes,
-        0,
-      );
-      tail.high = startOf(tail);
-      tail.window = Math.ceil(tail.window * Math.min(8, bytesMax / Math.max(1, bytes)));
-      return [tail, items];
+      const { items, bytes, start } = windows.get(tail.partition)!;
+      tail.window = Math.ceil((tail.high - start) * Math.min(8, bytesMax / Math.max(1, bytes)));
+      tail.high = start;
+      return [tail, items.reverse()];
     }),
   );
 }
+
+/** The records from `start` on. Beyond twice `bytesMax`, the oldest ones are left for the next window. */
+export class Window {
+  readonly items: Item[] = [];
+  bytes = 0;
+  start: number;
+  readonly #bytesMax: number;
+  #newestMs = Number.NEGATIVE_INFINITY;
+
+  constructor(start: number, bytesMax: number) {
+    this.start = start;
+    this.#bytesMax = bytesMax;
+  }
+
+  add(record: ConsumerRecord): void {
+    // With its own timestamp, a late record would hide the newer ones before it from the merge.
+    this.#newestMs = Math.max(this.#newestMs, record.timestamp);
+    this.items.push({ timestamp: -this.#newestMs, record });
+    this.bytes += sizeOf(record);
+    if (this.bytes <= 2 * this.#bytesMax) return;
+    let dropped = 0;
+    while (this.bytes > this.#bytesMax && dropped < this.items.length - 1)
+      this.bytes -= sizeOf(this.items[dropped++]!.record);
+    this.items.splice(0, dropped);
+    if (dropped > 0) this.start = this.items[0]!.record.offset;
+  }
+}
+
+const sizeOf = ({ key, value }: ConsumerRecord): number =>
+  (key?.length ?? 0) + (value?.length ?? 0) + recordOverheadBytes;
