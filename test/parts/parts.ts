@@ -242,7 +242,7 @@ export const parts: readonly Part[] = [
     files: [
       "test/process/{bad-input,bench,cluster-status,endings,metrics,watch}.test.ts",
       "test/process/{advertised-address,cluster-status-problems,mirror-commands}.test.ts",
-      "test/process/{everyday-commands,send-stack,slow-leader}.test.ts",
+      "test/process/{everyday-commands,frozen-tls,send-stack,slow-leader}.test.ts",
     ],
     needs: ["kafka", "redis"],
     covers: ["tools/cli/", "tools/bench/", "bin/"],

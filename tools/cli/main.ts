@@ -3,6 +3,7 @@
 // success, 1 if the cluster refused or failed, 2 for wrong usage or input.
 import { Command, CommanderError, Help } from "commander";
 import { messageOf } from "../../base/message-of.ts";
+import { unrefHandshakes } from "../../base/real/tls/pending-handshakes.ts";
 import { version } from "../../base/version.ts";
 import { examples } from "./help/examples.ts";
 import { endWithClosedOutput, endWithParent } from "./launch/end-signals.ts";
@@ -107,11 +108,15 @@ export async function main(args: readonly string[]): Promise<void> {
     await program.parseAsync([...args], { from: "user" });
   } catch (error) {
     process.exitCode = exitCodeOf(error);
+    if (error instanceof CommanderError && /^--(profile|bootstrap)/.test(args[0] ?? ""))
+      process.stderr.write("options follow the command, as in `ottla topic list --profile NAME`\n");
     if (error instanceof CommanderError) return;
     process.stderr.write(`ottla: ${visibleText(messageOf(error))}\n`);
     noteIfAdvice(messageOf(error));
     if (process.env.OTTLA_STACK && error instanceof Error)
       process.stderr.write(`${visibleText(error.stack ?? "")}\n`);
+  } finally {
+    unrefHandshakes();
   }
 }
 

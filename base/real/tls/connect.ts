@@ -14,6 +14,7 @@ import {
   lateHandshakeError,
   wrongHostProblem,
 } from "./failures.ts";
+import { pendingHandshakes } from "./pending-handshakes.ts";
 
 interface HandshakeOptions extends ConnectOptions {
   /** An open connection to `host` and `port`. Default: a new one. */
@@ -65,8 +66,17 @@ export function shakeHands<T>(
     });
     node.setNoDelay(true);
     let isConnected = socket !== undefined;
-    const fail = (error: Error): void => {
+    const unref = (): void => {
+      node.unref();
+      timer.unref();
+    };
+    pendingHandshakes.add(unref);
+    const stopWaiting = (): void => {
       clearTimeout(timer);
+      pendingHandshakes.delete(unref);
+    };
+    const fail = (error: Error): void => {
+      stopWaiting();
       node.destroy();
       reject(error);
     };
@@ -86,7 +96,7 @@ export function shakeHands<T>(
       if (problem !== null) return fail(new TlsError("server-certificate", `${server}: ${problem}`));
       const unlisted = unlistedSuiteError(node, tls, server);
       if (unlisted !== null) return fail(unlisted);
-      clearTimeout(timer);
+      stopWaiting();
       const refusalIn = (error: Error) =>
         node.bytesRead === 0 ? lateHandshakeError(error, server, own) : null;
       try {
