@@ -224,11 +224,16 @@ export class ProducerClient implements AsyncDisposable {
    */
   send<Key = RawPart, Value = RawPart>(record: ProducerRecord<Key, Value>): Promise<Delivery> {
     return new Promise<Delivery>((resolve, reject) => {
-      const accepted = this.enqueue(record, (error, delivery) => {
-        if (error === null) resolve(delivery!);
-        else rejectWithCaller(error, resolve, reject);
-      });
-      accepted?.catch((error) => rejectWithCaller(error, resolve, reject));
+      try {
+        const accepted = this.enqueue(record, (error, delivery) => {
+          if (error === null) resolve(delivery!);
+          else rejectWithCaller(error, resolve, reject);
+        });
+        accepted?.catch((error) => rejectWithCaller(error, resolve, reject));
+      } catch (error) {
+        // A serializer's frames can fill the whole stack trace.
+        rejectWithCaller(error as Error, resolve, reject);
+      }
     });
   }
 

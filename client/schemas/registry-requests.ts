@@ -58,7 +58,7 @@ export class RegistryRequests {
   async send<Result>(request: RegistryRequest<Result>): Promise<Result> {
     const urls = await this.urls();
     const first = Math.max(0, urls.indexOf(this.#preferred));
-    const problems: string[] = [];
+    const urlsByProblem = new Map<string, string[]>();
     let status = 0;
     for (const url of [...urls.slice(first), ...urls.slice(0, first)]) {
       try {
@@ -71,10 +71,12 @@ export class RegistryRequests {
         const hasNoToken = error instanceof LoginOutage || hasClientCode(error, "AUTHENTICATION_FAILED");
         if (!hasNoToken && error instanceof ClientError) throw error;
         if (error instanceof UnusableResponse) status = error.status;
-        problems.push(`${url}: ${asError(error).message}`);
+        const { message } = asError(error);
+        urlsByProblem.set(message, [...(urlsByProblem.get(message) ?? []), url]);
       }
     }
     this.#location.doubt();
+    const problems = [...urlsByProblem].map(([problem, at]) => `${at.join(", ")}: ${problem}`);
     const text = `${request.action}: the schema registry is unavailable: ${problems.join("; ")}`;
     const details = { mayHaveBeenWritten: request.method !== "GET", cause: { status } };
     throw new ClientError("REGISTRY_UNAVAILABLE", text, details);

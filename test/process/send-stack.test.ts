@@ -27,6 +27,21 @@ it("has the caller of a send that the broker refuses", async () => {
   }
 });
 
+it("has the caller of a send whose error was thrown many frames below it", async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  await using producer = await setUp(cluster);
+  const descend = (depth: number): string => (depth > 0 ? descend(depth - 1) : JSON.parse("{"));
+  async function placeOrder(): Promise<void> {
+    await producer.send({
+      topic: "small",
+      get value() {
+        return descend(Error.stackTraceLimit);
+      },
+    });
+  }
+  expect((await placeOrder().catch((thrown) => thrown)).stack).toContain("at async placeOrder (");
+});
+
 it("has the caller of a send in a transaction", async () => {
   await using cluster = await Cluster.start({ brokers: 1 });
   await using producer = await setUp(cluster, { transactionalId: "payer" });
