@@ -116,6 +116,8 @@ describe("consume", () => {
       });
     expect(await valuesOf("ages --from-time 1h --to-end")).toEqual(["30", "1"]);
     expect(await valuesOf("ages --from-time 2h --to-time 10m")).toEqual(["90", "30"]);
+    expect((await atStaging("consume ages --from-time 60 --to-end")).err).toMatch(/milliseconds.*1970/);
+    expect((await atStaging("group reset g --topic ages --to-time 1h")).err).toContain("--by-duration 1h");
     expect(await valuesOf("ages --from-offset -3 --to-end")).toEqual(["90", "30", "1"]);
     expect(await valuesOf("ages --from-offset -100 --to-end")).toHaveLength(4);
   });
@@ -150,6 +152,7 @@ describe("profiles", () => {
   it("the current one applies unless something else names a cluster", async () => {
     expect(await clusterOf()).toBe("production");
     expect(await clusterOf("--profile staging")).toBe("staging");
+    expect((await run("--profile staging whoami")).err).toContain("options follow the command");
     expect(await clusterOf(`--bootstrap-server=${staging.bootstrap}`)).toBe("staging");
     vi.stubEnv("KAFKA_BOOTSTRAP", staging.bootstrap);
     expect(await clusterOf()).toBe("staging");

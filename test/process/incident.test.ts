@@ -234,3 +234,37 @@ describe("with an offline partition", { timeout: 400_000 }, () => {
     expect(await admin.groupLag(scene.group)).not.toHaveProperty("unavailable");
   });
 });
+
+it("an outage gives no lag of 0 in JSON, and no gap in a live consume", { timeout: 200_000 }, async () => {
+  await using running = await runCluster({ brokers: 3 });
+  const { admin, cluster } = running;
+  const run = (line: string) => runCommand([...line.split(" "), "--bootstrap", cluster.bootstrap]);
+  await createTopic(admin, "clicks", 3, 1);
+  await using producer = new Producer({ bootstrap: cluster.bootstrap });
+  const { leaderId } = await admin.describeQuorum();
+  const { partitions } = (await admin.describeTopics(["clicks"]))[0]!;
+  const { leader: victim, partition } = partitions.find(({ leader }) => leader !== leaderId)!;
+  await producer.send({ topic: "clicks", partition, value: "before" });
+  await admin.alterGroupOffsets("billing", [{ topic: "clicks", partition, offset: 0 }]);
+  await allInSync(admin);
+  cluster.pause(victim);
+  await until("the victim is fenced", async () => (await admin.describeCluster()).brokers.length === 2);
+  await using follower = run("consume clicks --raw --max 1");
+  try {
+    for (const name of ["lag", "describe"])
+      expect(JSON.parse((await run(`group ${name} billing --json`).ended).out)).toMatchObject([
+        { lag: null },
+      ]);
+    await until("consume has named the gap", () => follower.texts.err.includes(`clicks-${partition}`));
+    // The command is paused, so that it learns of the partition's return only after the write.
+    process.kill(follower.pid, "SIGSTOP");
+  } finally {
+    cluster.resume(victim);
+  }
+  try {
+    await producer.send({ topic: "clicks", partition, value: "during" });
+  } finally {
+    process.kill(follower.pid, "SIGCONT");
+  }
+  expect(await follower.ended).toMatchObject({ code: 0, out: "during\n" });
+});

@@ -8,14 +8,8 @@ import type { Admin, GroupDescription, GroupLag, GroupListing, PartitionLag } fr
 import type { LetterCount } from "../../operations/dead-letters/backlog.ts";
 import type { QuickLook } from "../incident/quick-look.ts";
 import { StopRequest } from "../launch/end-signals.ts";
-import {
-  adminAction,
-  type ConnectionFlags,
-  wholeNumber,
-  withAdmin,
-  withCluster,
-} from "../options/options.ts";
-import { lowerBound, warnOfMissingCoordinators, warnOfUnknownLag } from "../output/gaps.ts";
+import { type ConnectionFlags, wholeNumber, withAdmin, withCluster } from "../options/options.ts";
+import { lagOrNull, lowerBound, warnOfMissingCoordinators, warnOfUnknownLag } from "../output/gaps.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { jsonText, visible } from "../output/visible.ts";
 import { deadLetterLine, deadLettersOf } from "./dead-letters.ts";
@@ -30,16 +24,28 @@ export function addGroupLagCommand(group: Command): void {
     .argument("[group...]", "groups to show by partition (default: one line for each group)", groupNames)
     .description("show consumer lag")
     .option("--watch <seconds>", "repeat at this interval until Ctrl-C", wholeNumber(1, 86_400))
-    .action(adminAction(lag, partialLag));
+    .action((groups: string[], options: LagOptions) =>
+      withAdmin(
+        options,
+        (admin, endReport) => lag(admin, groups, options, endReport),
+        (look) => partialLag(look, groups),
+      ),
+    );
 }
 
-async function lag(admin: Admin, groups: string[], options: LagOptions): Promise<void> {
+async function lag(
+  admin: Admin,
+  groups: string[],
+  options: LagOptions,
+  endReport: () => void,
+): Promise<void> {
   const { watch } = options;
   if (watch === undefined) return show(await lookUpLags(admin, groups), groups.length > 0, options);
   using stop = new StopRequest();
   while (!stop.signal.aborted) {
     try {
       const found = await untilAborted(stop.signal, lookUpLags(admin, groups), () => null);
+      endReport();
       if (found !== null) show(found, groups.length > 0, options);
     } catch (error) {
       // The command continues after a transient error.
@@ -80,8 +86,9 @@ function show(lags: readonly GroupLag[], isByPartition: boolean, options: LagOpt
   const time = new Date().toISOString();
   const isRepeated = options.watch !== undefined;
   warnOfUnavailable(lags);
-  if (options.json && isRepeated) print(jsonText({ time, groups: lags }));
-  else if (options.json) printJson(lags);
+  const groups = lags.map((one) => ({ ...one, lag: lagOrNull(one) }));
+  if (options.json && isRepeated) print(jsonText({ time, groups }));
+  else if (options.json) printJson(groups);
   else {
     if (isRepeated) print(time);
     print(isByPartition ? lags.map(partitionsText).join("\n") : lagSummary(lags));
@@ -176,7 +183,7 @@ function toJson({ groupId, group, lag, deadLetters }: Described, shows: Shows): 
   return {
     ...state,
     ...(shows.members ? { members } : {}),
-    ...(shows.offsets && lag !== null ? { lag: lag.lag, partitions: lag.partitions } : {}),
+    ...(shows.offsets && lag !== null ? { lag: lagOrNull(lag), partitions: lag.partitions } : {}),
     ...(lag?.unavailable && { unavailable: lag.unavailable }),
     ...(lag?.delivery && { delivery: lag.delivery }),
     ...(deadLetters?.length ? { deadLetters } : {}),

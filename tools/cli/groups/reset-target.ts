@@ -28,6 +28,12 @@ export function resetTarget(options: TargetOptions, nowMs: number): ResetTarget 
   if (options.toCurrent) targets.push({ kind: "current" });
   if (options.toOffset !== undefined) targets.push({ kind: "offset", offset: options.toOffset });
   if (options.shiftBy !== undefined) targets.push({ kind: "shift", by: options.shiftBy });
+  if (
+    options.toTime !== undefined &&
+    timeOf(options.toTime) === null &&
+    parseDuration(options.toTime) !== null
+  )
+    throw new UsageError(`--to-time takes a time; for an age, use --by-duration ${options.toTime}`);
   if (options.toTime !== undefined)
     targets.push({ kind: "time", timestamp: timeIn("--to-time", options.toTime) });
   if (options.byDuration !== undefined)

@@ -175,15 +175,16 @@ async function loadWaits() {
  */
 export async function withAdmin<T>(
   options: ConnectionFlags,
-  work: (admin: Admin) => Promise<T>,
+  /** Work that repeats calls `endReport` once it has an answer, or it would be reported as waiting. */
+  work: (admin: Admin, endReport: () => void) => Promise<T>,
   partial?: PartialAnswer,
 ): Promise<T> {
   await reachCluster(options);
   // With --wait, a cluster without a controller is still starting.
   if (options.wait !== undefined) await awaitController(options);
-  using _report = reportIfSlow(connectionOf(options), partial);
+  using report = reportIfSlow(connectionOf(options), partial);
   if (options.wait === undefined) await awaitController(options);
-  return await connected(options, work);
+  return await connected(options, (admin) => work(admin, () => report[Symbol.dispose]()));
 }
 
 /**

@@ -16,6 +16,11 @@ export function lowerBound(known: number): string {
   return known === 0 ? "unknown" : `at least ${known}`;
 }
 
+/** For JSON, where a script would take a lag of 0 for the end of the backlog. */
+export function lagOrNull(one: { readonly lag: number; readonly unavailable?: unknown }): number | null {
+  return one.lag === 0 && one.unavailable ? null : one.lag;
+}
+
 export const statusAdvice = "`ottla cluster status` shows why";
 
 /** `partitions` are names such as "orders-0". */

@@ -4,6 +4,7 @@ import type { ConsumerOptions } from "../../../client/index.ts";
 import { parseDuration } from "../../operations/reset/duration.ts";
 import { connectionOf } from "../options/connection.ts";
 import type { ConnectionFlags } from "../options/options.ts";
+import { progress } from "../output/print.ts";
 import { UsageError } from "../usage-error.ts";
 import type { FilterFlags, PartitionChoice } from "./consume-filter.ts";
 
@@ -127,6 +128,9 @@ function checkLast(options: ConsumeOptions): void {
       throw new UsageError(`${flag} cannot be combined with --last, which chooses the records itself`);
 }
 
+/** A smaller number is a time before 1974, or more likely Unix seconds or an age. */
+const secondsMax = 1e11;
+
 function pick(
   name: string,
   offset: number | undefined,
@@ -136,6 +140,12 @@ function pick(
   if (offset !== undefined) return { offset };
   if (time === undefined) return null;
   const ms = timeOf(time);
+  if (ms !== null && ms > 0 && ms < secondsMax && /^\d+$/.test(time)) {
+    const date = new Date(ms).toISOString();
+    progress(
+      `warning: ${name} ${time} counts as Unix milliseconds, which is ${date}; an age needs a unit, as in 1h`,
+    );
+  }
   if (ms !== null) return { time: ms };
   if (time === "now") return { time: nowMs };
   if (/^-?\d+M$/.test(time))

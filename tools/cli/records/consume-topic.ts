@@ -3,7 +3,13 @@
 import { realClientEnv } from "../../../base/real/client-env.ts";
 import { untilAborted } from "../../../base/with-timeout.ts";
 import { readConsumerOptions } from "../../../client/core.ts";
-import { Consumer, type ConsumerRecord, type From, type RangePlace } from "../../../client/index.ts";
+import {
+  Consumer,
+  type ConsumerOptions,
+  type ConsumerRecord,
+  type From,
+  type RangePlace,
+} from "../../../client/index.ts";
 import type { TopicPartition } from "../../../client/topic-partition.ts";
 import { keyPartitions } from "../../../registry/tools/key-partitions.ts";
 import { TopicLog } from "../../operations/records/topic-log.ts";
@@ -12,7 +18,7 @@ import { printNext, progress } from "../output/print.ts";
 import { ClusterFailure } from "../usage-error.ts";
 import { type Destination, decodersOf, keyConditions } from "./consume-filter.ts";
 import { type Bounds, type ConsumeOptions, readingOptions } from "./consume-options.ts";
-import { printLast } from "./last-records.ts";
+import { lastOptions, printLast } from "./last-records.ts";
 import { type Availability, PartitionWatch, partitionsText } from "./partition-watch.ts";
 
 /** How long a read that has an end waits for missing partitions, like any call of the client. */
@@ -24,11 +30,13 @@ export async function consumeTopic(
   bounds: Bounds,
   to: Destination,
 ): Promise<void> {
+  const startedMs = Date.now();
   const unlessStopped = <T>(work: Promise<T>): Promise<T> =>
     untilAborted(to.signal, work, () => to.signal.throwIfAborted() as never);
   await unlessStopped(reachCluster(options).then(() => reachAdvertised(options)));
   const chosen = await unlessStopped(withTopicHelp(options, () => chosenPartitions(topic, options)));
-  using watch = new PartitionWatch(options, [topic], chosen);
+  const needsEnds = options.last !== undefined || bounds.to !== null;
+  using watch = new PartitionWatch(options, [topic], chosen, needsEnds ? "latest" : "earliest");
   const first = await unlessStopped(watch.check());
   await using reading = new TopicReading(topic, options, bounds, to);
   if (first.missing.length > 0 && options.last !== undefined) {
@@ -36,7 +44,7 @@ export async function consumeTopic(
     throw new ClusterFailure(`newer records may be in ${partitionsText(first.missing)}, which was not read`);
   }
   if (first.missing.length > 0 && !options.inOrder)
-    return await unlessStopped(reading.inPieces(watch, first));
+    return await unlessStopped(reading.inPieces(watch, first, startedMs));
   if (first.missing.length > 0)
     progress("--in-order needs all partitions, and waits for them; --partition chooses others");
   void watch.keepChecking();
@@ -97,7 +105,7 @@ class TopicReading implements AsyncDisposable {
   }
 
   /** Reads each partition once `watch` finds it available. */
-  async inPieces(watch: PartitionWatch, first: Availability): Promise<void> {
+  async inPieces(watch: PartitionWatch, first: Availability, startedMs: number): Promise<void> {
     const end = Promise.withResolvers<void>();
     const isEndless = this.#bounds.to === null;
     const known = new Set(numbersOf([...first.available, ...first.missing]));
@@ -111,8 +119,13 @@ class TopicReading implements AsyncDisposable {
         if (this.#isFull || (--running === 0 && unread.size === 0)) end.resolve();
       }, end.reject);
     };
-    const onChecked = ({ available }: Availability): void => {
-      start(numbersOf(available).filter((one) => unread.delete(one)));
+    // By the time a partition is found to be back, its end may be past records that the user waits for.
+    const lateFrom = this.#bounds.from ?? { time: startedMs };
+    const onChecked = ({ available }: Availability, from: Bounds["from"] = lateFrom): void => {
+      start(
+        numbersOf(available).filter((one) => unread.delete(one)),
+        from,
+      );
       const added = isEndless ? numbersOf(available).filter((one) => !known.has(one)) : [];
       for (const partition of added) known.add(partition);
       start(added, "earliest");
@@ -122,7 +135,7 @@ class TopicReading implements AsyncDisposable {
         new ClusterFailure(`the records of ${names} were not read, because no leader has responded`),
       );
     };
-    onChecked(first);
+    onChecked(first, this.#bounds.from);
     void watch.keepChecking(onChecked);
     await end.promise;
   }
@@ -131,14 +144,17 @@ class TopicReading implements AsyncDisposable {
   async read(partitions: number[] | null, from: Bounds["from"] = this.#bounds.from): Promise<void> {
     const options = this.#options;
     const { last } = options;
-    // Retention may delete the older records while --last is on its way back to them.
-    const consumer = new Consumer({ ...readingOptions(options), ...(last && { offsetReset: "earliest" }) });
-    this.#consumers.push(consumer);
     if (last !== undefined) {
       const print = (log: TopicLog): Promise<void> =>
-        printLast(log, consumer, { partitions, last }, this.#to);
+        printLast(
+          log,
+          this.#newConsumer(lastOptions(log.chosen(partitions).length)),
+          { partitions, last },
+          this.#to,
+        );
       return await withTopicHelp(options, () => withLog(this.#topic, options, print));
     }
+    const consumer = this.#newConsumer();
     for await (const record of await withTopicHelp(options, () => this.#open(consumer, partitions, from))) {
       while (this.#printing !== null) await this.#printing;
       const pending = this.#to.printer(record);
@@ -150,6 +166,12 @@ class TopicReading implements AsyncDisposable {
       if (isBehind !== undefined) await isBehind;
       if (this.#isFull) return;
     }
+  }
+
+  #newConsumer(overrides: Partial<ConsumerOptions> = {}): Consumer {
+    const consumer = new Consumer({ ...readingOptions(this.#options), ...overrides });
+    this.#consumers.push(consumer);
+    return consumer;
   }
 
   #alone<T>(printing: Promise<T>): Promise<T> {

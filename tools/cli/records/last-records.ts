@@ -1,7 +1,7 @@
 // `ottla consume --last`: reads partitions backwards from their ends, and merges them by timestamp. Counting
 // offsets would not do, because compaction, transaction markers and --where leave gaps.
 import { TimeMerge } from "../../../client/consumer/range-query.ts";
-import type { Consumer, ConsumerRecord } from "../../../client/index.ts";
+import type { Consumer, ConsumerOptions, ConsumerRecord } from "../../../client/index.ts";
 import type { TopicLog } from "../../operations/records/topic-log.ts";
 import { type Output, printNext, progress } from "../output/print.ts";
 import type { Destination } from "./consume-filter.ts";
@@ -27,6 +27,14 @@ const firstWindow = 16;
 const loadedBytesMax = 64 * 1024 * 1024;
 const recordOverheadBytes = 200;
 const progressMs = 5_000;
+
+/** For the consumer that `printLast` gets. */
+export function lastOptions(partitions: number): Partial<ConsumerOptions> {
+  // A record keeps its whole response in memory, including the part beyond its window.
+  const partitionBytes = Math.min(2 ** 20, Math.ceil(loadedBytesMax / partitions));
+  // Retention may delete the older records before the search gets back to them.
+  return { partitionBytes, offsetReset: "earliest" };
+}
 
 export async function printLast(
   log: TopicLog,

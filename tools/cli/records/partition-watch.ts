@@ -30,16 +30,26 @@ export class PartitionWatch implements Disposable {
   readonly #calls: AdminCalls;
   readonly #topics: readonly string[];
   readonly #chosen: ReadonlySet<number> | null;
+  readonly #timestamp: number;
   readonly #closed = new AbortController();
   /** By leader: how long its last successful lookup took. */
   readonly #tookMs = new Map<number, number>();
   #reported = "";
 
-  /** `chosen` is null for all partitions. */
-  constructor(flags: ConnectionFlags, topics: readonly string[], chosen: readonly number[] | null) {
+  /**
+   * `chosen` is null for all partitions. `needs` is the offset that the reader must look up: a leader without
+   * a quorum of controllers reports only the earliest.
+   */
+  constructor(
+    flags: ConnectionFlags,
+    topics: readonly string[],
+    chosen: readonly number[] | null,
+    needs: "earliest" | "latest" = "earliest",
+  ) {
     const settings = { ...connectionOf(flags), apiTimeoutMs: lateAnswerMs, allowAutoTopicCreation: false };
     this.#calls = new AdminCalls(this.#env, readAdminOptions(settings));
     this.#topics = topics;
+    this.#timestamp = listOffsetsAt[needs];
     this.#chosen = chosen && new Set(chosen);
     for (const topic of topics) this.#calls.cluster.track(topic);
   }
@@ -81,7 +91,7 @@ export class PartitionWatch implements Disposable {
   async #answers(leader: number, led: readonly TopicPartition[]): Promise<boolean> {
     const { clock } = this.#env;
     const startMs = clock.monotonicMs();
-    const lookUp = this.#calls.listOffsets(led.map((one) => ({ ...one, timestamp: listOffsetsAt.earliest })));
+    const lookUp = this.#calls.listOffsets(led.map((one) => ({ ...one, timestamp: this.#timestamp })));
     const answered = lookUp.then(
       () => {
         if (leader >= 0) this.#tookMs.set(leader, clock.monotonicMs() - startMs);

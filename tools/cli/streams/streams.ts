@@ -23,7 +23,7 @@ import {
   withCluster,
   withExecute,
 } from "../options/options.ts";
-import { lowerBound, warnOfUnknownLag } from "../output/gaps.ts";
+import { lagOrNull, lowerBound, warnOfUnknownLag } from "../output/gaps.ts";
 import { print, printJson, progress, table } from "../output/print.ts";
 import { jsonText, visible, visibleText } from "../output/visible.ts";
 import { UsageError } from "../usage-error.ts";
@@ -91,7 +91,8 @@ function instanceTable({ instances }: ApplicationSummary): string {
 async function describe(admin: Admin, application: string, options: ConnectionFlags): Promise<void> {
   const found = await describeApplication(admin, application);
   warnOfUnknownLag(found.tasks.flatMap(({ unavailable = [] }) => unavailable));
-  if (options.json) return printJson(found);
+  const tasks = found.tasks.map((one) => ({ ...one, lag: lagOrNull(one) }));
+  if (options.json) return printJson({ ...found, tasks });
   const rows = found.tasks.map(({ task, topics, instance, committed, lag, unavailable }) => [
     task,
     topics.join(", "),
