@@ -35,7 +35,7 @@ export async function consumeTopic(
     untilAborted(to.signal, work, () => to.signal.throwIfAborted() as never);
   await unlessStopped(reachCluster(options).then(() => reachAdvertised(options)));
   const chosen = await unlessStopped(withTopicHelp(options, () => chosenPartitions(topic, options)));
-  const needsEnds = options.last !== undefined || bounds.to !== null;
+  const needsEnds = options.last !== undefined || bounds.to === "end";
   using watch = new PartitionWatch(options, [topic], chosen, needsEnds ? "latest" : "earliest");
   const first = await unlessStopped(watch.check());
   await using reading = new TopicReading(topic, options, bounds, to);
