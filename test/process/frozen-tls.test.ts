@@ -15,7 +15,8 @@ it("a pending handshake does not keep a finished command alive", { timeout: 60_0
     import { realClientEnv } from ${moduleAt("base/real/client-env.ts")};
     import { openSocket } from ${moduleAt("client/connection/open-socket.ts")};
     import { main } from ${moduleAt("tools/cli/main.ts")};
-    openSocket(realClientEnv(), { host: "127.0.0.1", port: ${port} }, { ssl: true, connectTimeoutMs: 600_000 });
+    const settings = { ssl: true, connectTimeoutMs: 600_000 };
+    openSocket(realClientEnv(), { host: "127.0.0.1", port: ${port} }, settings);
     await main(["--version"]);`;
   const args = ["--input-type=module", "--eval", program];
   const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 50_000 });

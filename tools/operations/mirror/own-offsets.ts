@@ -25,7 +25,7 @@ interface Options {
 
 const offsetsTopic = "__consumer_offsets";
 
-/** Rejects if a coordinator of the target is unavailable, because its groups would seem to have no offsets. */
+/** Rejects if a coordinator of the target is unavailable, since its groups would seem to lack offsets. */
 export async function offsetsOnlyHere(
   { source, target }: Pick<MirrorEnds, "source" | "target">,
   topics: ReadonlySet<string>,
