@@ -1,14 +1,12 @@
 // test: rows of PostgreSQL go through a topic into a second database and into S3, while rows change, and
 // workers and brokers are killed. In the end both must equal the source.
 import { setTimeout as sleep } from "node:timers/promises";
-import { isDeepStrictEqual } from "node:util";
 import { GetObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
 import { expect, it } from "vitest";
 import { password, type Session } from "../connect/servers/database-server.ts";
 import { missingPostgres, startPostgres } from "../connect/servers/postgres.ts";
 import { missingS3, type S3Server, startS3 } from "../connect/servers/s3.ts";
 import { skipWhen } from "../parts/missing.ts";
-import { until } from "../support/until.ts";
 import { Workers } from "./connect/workers.ts";
 import { createTopic, runCluster } from "./running-cluster.ts";
 
@@ -37,22 +35,6 @@ async function contentOf(database: Session): Promise<unknown> {
        md5(string_agg(id || ':' || amount, ',' ORDER BY id)) AS hash FROM orders`,
   );
   return { ...row, sum: String(row?.sum) };
-}
-
-/** Copying takes minutes on slow cores, so this rejects only once the copy has stopped changing. */
-async function untilCopied(copy: Session, expected: unknown): Promise<void> {
-  let found: unknown = null;
-  const hasChanged = async (): Promise<boolean> => {
-    const before = found;
-    found = await contentOf(copy);
-    return !isDeepStrictEqual(found, before);
-  };
-  const state = (): string => `it has ${JSON.stringify(found)}, and the source ${JSON.stringify(expected)}`;
-  const options = { timeoutMs: 150_000, intervalMs: 2_000, retriesErrors: true, state };
-  while (!isDeepStrictEqual(found, expected)) {
-    await sleep(options.intervalMs);
-    await until("the copy makes progress", hasChanged, options);
-  }
 }
 
 interface StoredRow {
@@ -91,7 +73,7 @@ const unwrap = {
 
 it("both ends equal the source while workers and brokers are killed", {
   ...skipWhen(missingPostgres ?? missingS3),
-  timeout: 900_000,
+  timeout: 400_000,
 }, async () => {
   await using s3 = await startS3();
   const bucket = await s3.createBucket();
@@ -158,7 +140,8 @@ it("both ends equal the source while workers and brokers are killed", {
     }
   }
   await changing;
-  await untilCopied(copy, await contentOf(database));
+  const expected = await contentOf(database);
+  await expect.poll(() => contentOf(copy), { timeout: 150_000, interval: 2_000 }).toEqual(expected);
   const source = new Map(
     (await database.sql("SELECT id, amount FROM orders")).map(({ id, amount }) => [Number(id), amount]),
   );
