@@ -73,7 +73,10 @@ export function addTakeOverCommands(mirror: Command): void {
   )
     .description("mirror failed or diverged topics again, after saving the records that the source lacks")
     .option("--save-to <folder>", "where to save those records", "diverged-records")
-    .option("--force", "also take topics that are in use here, and empty them if they have diverged")
+    .option(
+      "--force",
+      "go on although topics are in use here, or offsets cannot be saved; diverged topics are emptied",
+    )
     .action(recover);
 }
 

@@ -42,7 +42,9 @@ it("rejects while a partition of the groups' topic is offline, or warns if told 
   await lookUp();
   expect(messages).toEqual([]);
   cluster.log("__consumer_offsets", 1).leader = -1;
-  await expect(lookUp()).rejects.toThrow(/add --force: there is no leader for __consumer_offsets-1$/);
+  await expect(lookUp()).rejects.toThrow(
+    /--force would lose those offsets\): there is no leader for __consumer_offsets-1$/,
+  );
   await lookUp(true);
   expect(messages).toEqual([expect.stringMatching(/cannot be saved: .*__consumer_offsets-1$/)]);
 });

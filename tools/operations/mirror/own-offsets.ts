@@ -38,7 +38,8 @@ export async function offsetsOnlyHere(
     groups.flatMap(failuresOf).find((error) => hasClientCode(error, "TIMED_OUT"))?.message ??
     (await offlineCoordinators(target));
   if (outage !== null && !mayBeIncomplete) {
-    const remedy = "run this command again once the brokers at --bootstrap respond, or add --force";
+    const remedy =
+      "run this command again once the brokers at --bootstrap respond (--force would lose those offsets)";
     throw new Error(`cannot save the groups' offsets, so no topic was emptied; ${remedy}: ${outage}`);
   }
   if (outage !== null) onMessage(`warning: the offsets of some groups cannot be saved: ${outage}`);
