@@ -1,5 +1,6 @@
 // test: the topics and settings routes on a real cluster.
 import { expect, test } from "vitest";
+import { manifestName } from "../../streams/plan/manifest.ts";
 import { Cluster } from "../../testing/index.ts";
 import { testConsole } from "./api-client.ts";
 
@@ -102,4 +103,46 @@ test("the topics of the canary and of a registry are listed as internal", async 
       { name: "__ottla_canary", isInternal: true },
       { name: "my-schemas", isInternal: true, owner: { kind: "registry" } },
     ]);
+});
+
+test("deleting several topics spares those whose owner a new console has not found yet", async () => {
+  await using cluster = await Cluster.start({ brokers: 1 });
+  const create = async (name: string, key: string) => {
+    const { topicId } = await cluster.createTopic(name, { configs: { "cleanup.policy": "compact" } });
+    await cluster.producer().send({ topic: name, key, value: null });
+    return { name, topicId };
+  };
+  // These are more than the console reads in one round.
+  const names = Array.from({ length: 20 }, (_, at) => `schemas-${at + 10}`);
+  const topics = await Promise.all(names.map((name) => create(name, '{"keytype":"NOOP","magic":0}')));
+  topics.push(await create("order-status", "7"));
+  await using shown = await testConsole({ connection: cluster.connection });
+  const { failures } = await (await shown.api.topics["delete-several"].$post({ json: { topics } })).json();
+  const message = expect.stringContaining("the schema registry");
+  expect(failures).toEqual(names.map((name) => ({ name, kind: "conflict", message })));
+  const admin = cluster.admin();
+  await expect.poll(() => admin.listTopics(), pollOptions).toMatchObject(names.map((name) => ({ name })));
+});
+
+test("deleting several topics spares those that an outage keeps the console from checking", async () => {
+  await using cluster = await Cluster.start({ brokers: 3 });
+  const admin = cluster.admin();
+  const victim = [1, 2, 3].find((id) => id !== cluster.controllerId())!;
+  const spared = ["connect-configs", manifestName("crm"), "crm-totals-changelog"];
+  const names = [...spared, "orders"];
+  const configs = { "cleanup.policy": "compact" };
+  const topics = [];
+  for (const name of names) {
+    const replicaAssignments = [[name === "crm-totals-changelog" ? cluster.controllerId() : victim]];
+    topics.push({
+      name,
+      topicId: (await cluster.createTopic(name, { replicaAssignments, configs })).topicId,
+    });
+  }
+  await cluster.broker(victim).stop();
+  await using shown = await testConsole({ connection: cluster.connection });
+  const { failures } = await (await shown.api.topics["delete-several"].$post({ json: { topics } })).json();
+  const message = expect.stringContaining("may be an internal topic");
+  expect(failures).toEqual(spared.map((name) => ({ name, kind: "conflict", message })));
+  await expect.poll(async () => (await admin.listTopics()).length, pollOptions).toBe(spared.length);
 });

@@ -47,7 +47,7 @@ const keyOf = ({ name, topicId }: TopicDescription): string => `${name} ${topicI
 
 export class TopicOwners {
   /** By `keyOf`. */
-  readonly source = new Source(() => this.#find(), 2_000);
+  readonly source = new Source(async () => (await this.#find()).owners, 2_000);
   readonly #context: ConsoleContext;
   readonly #evidence = new Map<string, Evidence>();
   readonly #failedMs = new Map<string, number>();
@@ -71,7 +71,23 @@ export class TopicOwners {
     return new Set(data?.keys().map((key) => key.split(" ")[0]!));
   }
 
-  async #find(): Promise<Map<string, TopicOwner>> {
+  /**
+   * By topic id. Unlike `mark`, it waits until every topic that can be read has been read. The owner is
+   * "unknown" if the topic that would tell is offline or may not be read.
+   */
+  async findAll(): Promise<Map<string, TopicOwner | "unknown">> {
+    for (;;) {
+      const tried = this.#evidence.size + this.#failedMs.size;
+      const { owners, unknown } = await this.#find();
+      if (this.#evidence.size + this.#failedMs.size !== tried) continue;
+      return new Map<string, TopicOwner | "unknown">([
+        ...unknown.map(({ topicId }) => [topicId, "unknown"] as const),
+        ...owners.entries().map(([key, owner]) => [key.split(" ")[1]!, owner] as const),
+      ]);
+    }
+  }
+
+  async #find(): Promise<{ owners: Map<string, TopicOwner>; unknown: TopicDescription[] }> {
     const { data: all } = await this.#context.shared(ClusterState).topics.read();
     const topics = all.filter(({ isInternal }) => !isInternal);
     const keys = new Set(topics.map(keyOf));
@@ -87,7 +103,7 @@ export class TopicOwners {
       else if (name === "_schemas" && compacted.has(name) && evidence?.isEmpty !== false)
         owners.set(name, registryOwner);
       if (!evidence?.listed.size) continue;
-      const id = name.slice(0, -manifestName("").length);
+      const id = applicationOf(name);
       const isOwn = (one: TopicDescription): boolean =>
         one.name === positionsName(id) ||
         (evidence.listed.has(keyOf(one)) && isNamedLikeInternal(id, one.name));
@@ -105,7 +121,12 @@ export class TopicOwners {
         (evidence?.isEmpty ? ownerOfEmpty(name, owners) : null);
       if (owner !== null) found.set(keyOf(topic), owner);
     }
-    return found;
+    const unread = topics.filter((one) => compacted.has(one.name) && !this.#evidence.has(keyOf(one)));
+    const ids = unread.filter(({ name }) => isManifestName(name)).map(({ name }) => applicationOf(name));
+    const unlisted = named.filter(({ name }) =>
+      ids.some((id) => name === positionsName(id) || isNamedLikeInternal(id, name)),
+    );
+    return { owners: found, unknown: [...unread, ...unlisted] };
   }
 
   /** The longest id comes first, because it is the better match for a topic. */
@@ -196,6 +217,7 @@ export class TopicOwners {
   }
 }
 
+const applicationOf = (manifest: string): string => manifest.slice(0, -manifestName("").length);
 const isNamedLikeStreams = (name: string): boolean => /-(changelog|repartition)$/.test(name);
 const textOf = (bytes: Uint8Array | null, max: number): string =>
   Buffer.from(bytes?.subarray(0, max) ?? []).toString();

@@ -7,6 +7,7 @@ import { GroupState } from "../groups/group-state.ts";
 import { body, digits, list, nullable, object, oneOf, optional, query, text, whole } from "../input.ts";
 import { type Problem, ProblemError, problemOf } from "../problem.ts";
 import { keyOf, shownMax, topicName } from "./names.ts";
+import type { TopicOwner } from "./owner-evidence.ts";
 import { TopicOwners } from "./owners.ts";
 import { SharedClients } from "./shared-clients.ts";
 import { rowOf, TopicState } from "./topic-state.ts";
@@ -56,22 +57,38 @@ async function deleteTopic(admin: Admin, { name, topicId }: ShownTopic): Promise
   await admin.deleteTopicById(topicId);
 }
 
+function whySpared(owner: TopicOwner | "unknown"): string {
+  if (owner === "unknown") return "It may be an internal topic, and the console cannot read enough to tell.";
+  const { kind, name, holds } = owner;
+  const names = { registry: "the schema registry", connect: "Connect", streams: `the application ${name}` };
+  return `It holds the ${holds} of ${names[kind]}.`;
+}
+
 /**
  * Returns the failures. It deletes one at a time, because queued requests would time out, and stops if the
- * cluster does not respond, because each further topic would wait as long.
+ * cluster does not respond, because each further topic would wait as long. It spares the topics in `owners`,
+ * which the list offers until their owners are found.
  */
 async function deleteTopics(
   admin: Admin,
   topics: readonly ShownTopic[],
+  owners: ReadonlyMap<string, TopicOwner | "unknown">,
 ): Promise<(Problem & { name: string })[]> {
   const failures: (Problem & { name: string })[] = [];
   for (const topic of topics) {
     const { name } = topic;
+    const owner = owners.get(topic.topicId);
     if (failures.at(-1)?.kind === "unavailable")
       failures.push({
         name,
         kind: "unavailable",
         message: "Not tried, because the cluster did not respond.",
+      });
+    else if (owner !== undefined)
+      failures.push({
+        name,
+        kind: "conflict",
+        message: `${whySpared(owner)} To delete it anyway, use its own page.`,
       });
     else await deleteTopic(admin, topic).catch((error) => failures.push({ name, ...problemOf(error) }));
   }
@@ -135,9 +152,10 @@ export function topicsRoutes(context: ConsoleContext) {
     .post("/topics/delete", body(shown), async (c) =>
       c.json(await change(() => deleteTopic(changer, c.req.valid("json")))),
     )
-    .post("/topics/delete-several", body(several), async (c) =>
-      c.json({ failures: await deleteTopics(changer, c.req.valid("json").topics).finally(outdate) }),
-    )
+    .post("/topics/delete-several", body(several), async (c) => {
+      const deleting = deleteTopics(changer, c.req.valid("json").topics, await owners.findAll());
+      return c.json({ failures: await deleting.finally(outdate) });
+    })
     .post("/topics/add-partitions", body(growth), async (c) => {
       const { name: topic, topicId, partitions } = c.req.valid("json");
       await refuseReplaced(changer, topic, topicId);
