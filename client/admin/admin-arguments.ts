@@ -190,6 +190,7 @@ export const adminArguments: MethodShapes = {
   deleteRecords: [null],
   listOffsets: [offsetQuery],
   listEnds: [null],
+  listBounds: [null, null],
   describeConfigs: [subject, option("documentation", "includeDocumentation")],
   listConfigResources: [null],
   alterConfigs: [configChange, validateOnly],

@@ -2,6 +2,7 @@
 // permanently or time out.
 import { Backoff } from "../../base/backoff.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
+import { withTimeout } from "../../base/with-timeout.ts";
 import { BrokerError } from "../../proto/errors.ts";
 import { type ApiDefinition, apis } from "../../proto/kafka/apis.ts";
 import { Cluster } from "../cluster/cluster.ts";
@@ -191,5 +192,21 @@ export class AdminCalls {
     const { apiTimeoutMs: timeoutMs, retryBackoffMs, retryBackoffMaxMs } = this.settings;
     const options = { isCommittedOnly, skipsLeaderless, timeoutMs, retryBackoffMs, retryBackoffMaxMs };
     return listOffsets(this.#env, this.cluster, queries, options);
+  }
+
+  /** The answers that arrive within `waitMs`, so that a silent leader affects only its own partitions. */
+  async listOffsetsWithin(
+    queries: readonly OffsetQuery[],
+    waitMs: number,
+  ): Promise<Map<OffsetQuery, OffsetResult>> {
+    const { apiTimeoutMs: timeoutMs, retryBackoffMs, retryBackoffMaxMs } = this.settings;
+    const options = { isCommittedOnly: false, timeoutMs, retryBackoffMs, retryBackoffMaxMs };
+    const results = new Map<OffsetQuery, OffsetResult>();
+    await withTimeout(
+      this.#env.clock,
+      waitMs,
+      listOffsets(this.#env, this.cluster, queries, options, results),
+    );
+    return results;
   }
 }

@@ -53,7 +53,13 @@ import {
   listGroupOffsets,
   type NewGroupOffset,
 } from "./group-offsets.ts";
-import { type LogOffsetQuery, listLogEnds, listLogOffsets, type OffsetListing } from "./log-offsets.ts";
+import {
+  type LogOffsetQuery,
+  listLogBounds,
+  listLogEnds,
+  listLogOffsets,
+  type OffsetListing,
+} from "./log-offsets.ts";
 import {
   abortTransaction,
   describeProducers,
@@ -215,6 +221,11 @@ export class AdminClient implements AsyncDisposable {
   /** @internal See `listLogEnds`. */
   listEnds(topics: readonly string[]): ReturnType<typeof listLogEnds> {
     return listLogEnds(this.#calls, topics);
+  }
+
+  /** @internal See `listLogBounds`. */
+  listBounds(topics: readonly string[], waitMs: number): ReturnType<typeof listLogBounds> {
+    return listLogBounds(this.#calls, topics, waitMs);
   }
 
   /**

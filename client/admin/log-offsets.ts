@@ -1,7 +1,8 @@
-// shell: the admin call that looks up the offsets of a topic by position or time.
-import { listOffsetsAt, type OffsetResult } from "../cluster/list-offsets.ts";
+// shell: the admin calls that look up the offsets of topics by position or time.
+import { listOffsetsAt, type OffsetQuery, type OffsetResult } from "../cluster/list-offsets.ts";
 import { ClientError } from "../errors.ts";
 import { quote } from "../options/read-options.ts";
+import type { TopicPartition } from "../topic-partition.ts";
 import type { AdminCalls } from "./admin-calls.ts";
 
 /**
@@ -58,12 +59,39 @@ export async function listLogOffsets(calls: AdminCalls, query: LogOffsetQuery): 
 
 /** The high watermarks of all partitions of the topics, with one request to each leader. */
 export async function listLogEnds(calls: AdminCalls, topics: readonly string[]): Promise<OffsetResult[]> {
+  return await calls.listOffsets(await endQueries(calls, topics));
+}
+
+export interface LogBounds extends TopicPartition {
+  /** Undefined if the leader has not answered in time. */
+  readonly start: number | undefined;
+  readonly end: number | undefined;
+}
+
+/** The first and end offsets of all partitions of the topics. The leaders have `waitMs` to answer. */
+export async function listLogBounds(
+  calls: AdminCalls,
+  topics: readonly string[],
+  waitMs: number,
+): Promise<LogBounds[]> {
+  const ends = await endQueries(calls, topics);
+  const starts = ends.map((query) => ({ ...query, timestamp: listOffsetsAt.earliest }));
+  const found = await calls.listOffsetsWithin([...starts, ...ends], waitMs);
+  return ends.map((query, at) => ({
+    topic: query.topic,
+    partition: query.partition,
+    start: found.get(starts[at]!)?.offset,
+    end: found.get(query)?.offset,
+  }));
+}
+
+async function endQueries(calls: AdminCalls, topics: readonly string[]): Promise<OffsetQuery[]> {
   const options = { timeoutMs: calls.settings.apiTimeoutMs, unknownTopicMs: 0 };
   const queries = topics.map(async (topic) => {
     const { partitions } = await calls.cluster.topic(topic, options);
     return partitions.map(({ partition }) => ({ topic, partition, timestamp: listOffsetsAt.latest }));
   });
-  return await calls.listOffsets((await Promise.all(queries)).flat());
+  return (await Promise.all(queries)).flat();
 }
 
 function timestampOf(at: OffsetPlace): number {

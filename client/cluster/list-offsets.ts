@@ -40,15 +40,15 @@ export interface OffsetLookup {
 /**
  * Returns one answer for each query, in the same order. The cluster must track the topics. Retries until
  * `timeoutMs`, then rejects with ClientError TIMED_OUT. Rejects with BrokerError if a leader returns a
- * non-retriable error.
+ * non-retriable error. `results` fills as the leaders answer, for a caller that stops waiting earlier.
  */
 export async function listOffsets(
   env: ClientEnv,
   cluster: Cluster,
   queries: readonly OffsetQuery[],
   options: OffsetLookup,
+  results: Map<OffsetQuery, OffsetResult> = new Map(),
 ): Promise<OffsetResult[]> {
-  const results = new Map<OffsetQuery, OffsetResult>();
   const deadlineMs = env.clock.monotonicMs() + options.timeoutMs;
   const backoff = new Backoff(
     { baseMs: options.retryBackoffMs, maxMs: options.retryBackoffMaxMs },

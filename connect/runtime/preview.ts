@@ -2,7 +2,6 @@
 // transforms, but opens no sink, stores no offset, registers no schema, and never calls a source's `onStored`
 // listeners.
 
-import { forEachAtOnce } from "../../base/for-each-at-once.ts";
 import { messageOf } from "../../base/message-of.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
@@ -29,9 +28,10 @@ import type { WorkerContext } from "./start-task.ts";
 
 /** How long to wait for the first record. */
 const readMs = 10_000;
-const leaderMs = 3_000;
-/** A pattern can match thousands of topics, whose lookups must not queue for longer than `leaderMs`. */
-const topicsAtOnce = 32;
+/** How long a sink's preview waits for the offsets of its partitions. */
+const leaderMs = 5_000;
+/** The most partitions that a warning names. */
+const namesMax = 10;
 /** How long to wait for each further record, and for a source to close. */
 const idleMs = 2_000;
 
@@ -249,29 +249,6 @@ async function previewSink(deps: PreviewDeps): Promise<Omit<Preview, "warnings">
   return { records, note: records.length === 0 ? "The topics have no records." : null };
 }
 
-/** If the topic's leaders do not all respond in time, this leaves out the partitions of the silent ones. */
-async function boundsOf(
-  { clock }: ClientEnv,
-  admin: AdminClient,
-  topic: string,
-  warn: (message: string) => void,
-): Promise<{ partition: number; start: number; end: number }[]> {
-  const lookUp = async (query: { topic: string; partition?: number }) => {
-    const starts = await admin.listOffsets({ ...query, at: "earliest" });
-    const ends = await admin.listOffsets({ ...query, at: "latest" });
-    return ends.map(({ partition, offset: end }, at) => ({ partition, start: starts[at]!.offset, end }));
-  };
-  const all = await withTimeout(clock, leaderMs, lookUp({ topic }));
-  if (all !== undefined) return all;
-  const { partitions } = (await admin.describeTopics([topic]))[0]!;
-  const found = partitions.map(async ({ partition }) => {
-    const bounds = await withTimeout(clock, leaderMs, lookUp({ topic, partition }));
-    if (bounds === undefined) warn(`no leader responds for ${topic}-${partition}, so it is left out`);
-    return bounds ?? [];
-  });
-  return (await Promise.all(found)).flat();
-}
-
 /** Reads the latest records of the topics, without a consumer group. */
 async function readTopics({ env, worker, settings, max, warn }: PreviewDeps): Promise<ReadBytes[]> {
   const { topics } = settings;
@@ -283,21 +260,19 @@ async function readTopics({ env, worker, settings, max, warn }: PreviewDeps): Pr
     "test" in topics
       ? (await admin.listTopics()).map(({ name }) => name).filter((name) => topics.test(name))
       : topics;
-  const bounds = new Map<string, Awaited<ReturnType<typeof boundsOf>>>();
-  await forEachAtOnce(names, topicsAtOnce, async (topic) => {
-    bounds.set(topic, await boundsOf(env, admin, topic, warn));
-  });
-  const assignments = names.flatMap((topic) =>
-    bounds
-      .get(topic)!
-      .filter(({ start, end }) => end > start)
-      .map(({ partition, start, end }) => ({
-        topic,
-        partition,
-        from: { offset: Math.max(start, end - max) },
-        to: { offset: end },
-      })),
+  const silent: string[] = [];
+  const assignments = (await admin.listBounds(names, leaderMs)).flatMap(
+    ({ topic, partition, start, end }) => {
+      if (start === undefined || end === undefined) silent.push(`${topic}-${partition}`);
+      else if (end > start)
+        return { topic, partition, from: { offset: Math.max(start, end - max) }, to: { offset: end } };
+      return [];
+    },
   );
+  if (silent.length > 0) {
+    const rest = silent.length > namesMax ? ` and ${silent.length - namesMax} more` : "";
+    warn(`left out, because no leader responds: ${silent.slice(0, namesMax).join(", ")}${rest}`);
+  }
   if (assignments.length === 0) return [];
   const stopping = new AbortController();
   const timer = env.clock.after(readMs, () => stopping.abort());

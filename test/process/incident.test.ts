@@ -17,6 +17,11 @@ const folder = suiteFolder();
 const schemaFile = join(folder, "order.avsc");
 const sinkFile = join(folder, "sink.json");
 const aclFile = join(folder, "acls.txt");
+const fileSink = {
+  "connector.class": "file-sink",
+  file: join(folder, "out"),
+  "value.converter": "StringConverter",
+};
 /** Below the client's timeouts of 30 and 60 s, which is what a command that waits in silence would take. */
 const patienceMs = 25_000;
 const groups = Array.from({ length: 12 }, (_, at) => `reader-${at}`);
@@ -104,13 +109,7 @@ async function setUp(settings: Record<string, string>): Promise<Scene> {
   for (const id of groups) await admin.alterGroupOffsets(id, offsets);
   writeFileSync(schemaFile, JSON.stringify({ type: "record", name: "Order", fields: [] }));
   writeFileSync(aclFile, "");
-  const config = {
-    "connector.class": "file-sink",
-    topics: "views,clicks",
-    file: join(folder, "out"),
-    "value.converter": "StringConverter",
-  };
-  writeFileSync(sinkFile, JSON.stringify({ name: "sink", config }));
+  writeFileSync(sinkFile, JSON.stringify({ name: "sink", config: { ...fileSink, topics: "views,clicks" } }));
   const registered = await ottla([
     "schemas",
     "register",
@@ -267,4 +266,29 @@ it("an outage gives no lag of 0 in JSON, and no gap in a live consume", { timeou
     process.kill(follower.pid, "SIGCONT");
   }
   expect(await follower.ended).toMatchObject({ code: 0, out: "during\n" });
+});
+
+it("a preview of many topics waits only once for a frozen broker", { timeout: 200_000 }, async () => {
+  await using running = await runCluster({ brokers: 3 });
+  const { admin, cluster } = running;
+  const names = Array.from({ length: 200 }, (_, at) => `wide-${at}`);
+  await admin.createTopics(names.map((name) => ({ name, partitions: 1, replicationFactor: 1 })));
+  await allInSync(admin);
+  const { leaderId } = await admin.describeQuorum();
+  const topics = await admin.describeTopics(names);
+  const victim = topics.map(({ partitions }) => partitions[0]!.leader).find((id) => id !== leaderId)!;
+  const healthy = topics.filter(({ partitions }) => partitions[0]!.leader !== victim);
+  await using producer = new Producer({ bootstrap: cluster.bootstrap });
+  await producer.send({ topic: healthy.at(-1)!.name, value: "the last one" });
+  const file = join(folder, "wide.json");
+  writeFileSync(file, JSON.stringify({ name: "wide", ...fileSink, "topics.regex": "wide-.*" }));
+  const missing = new RegExp(`no leader responds: wide-.* and ${names.length - healthy.length - 10} more`);
+  cluster.pause(victim);
+  try {
+    expect(await problemOf([`connect preview ${file}`, missing, /the last one/], cluster.bootstrap)).toBe(
+      null,
+    );
+  } finally {
+    cluster.resume(victim);
+  }
 });

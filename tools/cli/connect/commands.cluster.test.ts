@@ -155,7 +155,7 @@ it("previews a sink of a missing topic without creating it", async () => {
   expect((await worker.herder.state.admin.listTopics()).map(({ name }) => name)).not.toContain("missing");
 });
 
-it("previews a pattern that matches more topics than are looked up at once", async () => {
+it("previews a pattern that matches many topics", async () => {
   const names = Array.from({ length: 40 }, (_, at) => `many.${at + 10}`);
   await Promise.all(names.map((name) => cluster.createTopic(name, { partitions: 1 })));
   await cluster
