@@ -72,19 +72,20 @@ export class TopicOwners {
   }
 
   /**
-   * By topic id. Unlike `mark`, it waits until every topic that can be read has been read. The owner is
+   * By topic id. Unlike `mark`, it waits for the topics to be read. The owner is
    * "unknown" if the topic that would tell is offline or may not be read.
    */
   async findAll(): Promise<Map<string, TopicOwner | "unknown">> {
-    for (;;) {
-      const tried = this.#evidence.size + this.#failedMs.size;
-      const { owners, unknown } = await this.#find();
-      if (this.#evidence.size + this.#failedMs.size !== tried) continue;
-      return new Map<string, TopicOwner | "unknown">([
-        ...unknown.map(({ topicId }) => [topicId, "unknown"] as const),
-        ...owners.entries().map(([key, owner]) => [key.split(" ")[1]!, owner] as const),
-      ]);
+    let found = await this.#find();
+    // A round reads only `readsMax` topics, so it is repeated as long as that leaves fewer unknown.
+    for (let before = Infinity; found.unknown.length > 0 && found.unknown.length < before; ) {
+      before = found.unknown.length;
+      found = await this.#find();
     }
+    return new Map<string, TopicOwner | "unknown">([
+      ...found.unknown.map(({ topicId }) => [topicId, "unknown"] as const),
+      ...found.owners.entries().map(([key, owner]) => [key.split(" ")[1]!, owner] as const),
+    ]);
   }
 
   async #find(): Promise<{ owners: Map<string, TopicOwner>; unknown: TopicDescription[] }> {

@@ -88,7 +88,7 @@ async function deleteTopics(
       failures.push({
         name,
         kind: "conflict",
-        message: `${whySpared(owner)} To delete it anyway, use its own page.`,
+        message: `${whySpared(owner)} If nothing needs it any more, delete it on its own page.`,
       });
     else await deleteTopic(admin, topic).catch((error) => failures.push({ name, ...problemOf(error) }));
   }
