@@ -45,6 +45,8 @@ export class ThrottledError extends BrokerError {
   }
 }
 
+const lookupRoundMs = 1_000;
+
 export class AdminCalls {
   readonly cluster: Cluster;
   readonly coordinators: Readonly<Record<CoordinatorKind, Coordinators>>;
@@ -202,11 +204,12 @@ export class AdminCalls {
     const { apiTimeoutMs: timeoutMs, retryBackoffMs, retryBackoffMaxMs } = this.settings;
     const options = { isCommittedOnly: false, timeoutMs, retryBackoffMs, retryBackoffMaxMs };
     const results = new Map<OffsetQuery, OffsetResult>();
-    await withTimeout(
-      this.#env.clock,
-      waitMs,
-      listOffsets(this.#env, this.cluster, queries, options, results),
-    );
+    // A request to a frozen leader holds up its lookup, so each round starts another for what is missing.
+    for (let leftMs = waitMs; leftMs > 0; leftMs -= lookupRoundMs) {
+      const lookup = listOffsets(this.#env, this.cluster, queries, options, results);
+      if (await withTimeout(this.#env.clock, Math.min(leftMs, lookupRoundMs), lookup)) break;
+      this.cluster.requestRefresh();
+    }
     return results;
   }
 }

@@ -114,6 +114,25 @@ describe("an admin", () => {
     expect((await world.run(admin.listOffsets({ topic: "a", at: "earliest" }))).length).toBe(3);
   });
 
+  it("lists the bounds that leaders report in time, and follows a frozen leader's successor", async () => {
+    const { cluster, admin, world } = setUp(3);
+    cluster.addTopic("a", 3);
+    for (const [at, log] of cluster.topics.get("a")!.logs.entries()) {
+      log.leader = at === 0 ? 1 : 2;
+      log.startOffset = log.endOffset = 7;
+    }
+    cluster.fault = ({ api, broker }) =>
+      api === "ListOffsets" && broker === 2 ? { kind: "silence", carriedOut: false } : null;
+    cluster.client.clock.after(1_500, () =>
+      Object.assign(cluster.log("a", 1), { leader: 3, leaderEpoch: 1 }),
+    );
+    expect(await world.run(admin.listBounds(["a"], 4_000))).toEqual([
+      { topic: "a", partition: 0, start: 7, end: 7 },
+      { topic: "a", partition: 1, start: 7, end: 7 },
+      { topic: "a", partition: 2, start: undefined, end: undefined },
+    ]);
+  });
+
   it("describes the cluster", async () => {
     const { admin, world } = setUp(3);
     const cluster = await world.run(admin.describeCluster());

@@ -5,6 +5,7 @@
 import { messageOf } from "../../base/message-of.ts";
 import type { ClientEnv } from "../../base/ports/env.ts";
 import { untilAborted, withTimeout } from "../../base/with-timeout.ts";
+import { listText } from "../../client/core.ts";
 import { AdminClient, ConsumerClient, type SchemaCache } from "../../client/shells.ts";
 import { isTopicName } from "../../proto/topic-name.ts";
 import { connectionOf } from "../config/client-settings.ts";
@@ -28,10 +29,8 @@ import type { WorkerContext } from "./start-task.ts";
 
 /** How long to wait for the first record. */
 const readMs = 10_000;
-/** How long a sink's preview waits for the offsets of its partitions. */
-const leaderMs = 5_000;
-/** The most partitions that a warning names. */
-const namesMax = 10;
+/** How long a sink's preview waits for offsets. It allows for the replacement of a frozen leader. */
+const leaderMs = 6_000;
 /** How long to wait for each further record, and for a source to close. */
 const idleMs = 2_000;
 
@@ -235,7 +234,8 @@ async function previewSink(deps: PreviewDeps): Promise<Omit<Preview, "warnings">
   const { settings } = deps;
   const { definition } = settings.type.connector as Sink;
   const records: PreviewedRecord[] = [];
-  for (const bytes of await readTopics(deps)) {
+  const { found, isPartial } = await readTopics(deps);
+  for (const bytes of found) {
     const path = RecordPath.forSink(deps.steps, settings);
     await untilReady(deps.env.clock, deps.caches, () => path.readyToRead(bytes));
     const explain = async (steps: RecordSteps): Promise<readonly string[]> => {
@@ -246,11 +246,20 @@ async function previewSink(deps: PreviewDeps): Promise<Omit<Preview, "warnings">
     };
     records.push(await observe(deps, `${bytes.topic}-${bytes.partition} @ ${bytes.offset}`, explain));
   }
-  return { records, note: records.length === 0 ? "The topics have no records." : null };
+  const none = isPartial
+    ? "No records were found in the partitions that respond."
+    : "The topics have no records.";
+  return { records, note: records.length === 0 ? none : null };
 }
 
 /** Reads the latest records of the topics, without a consumer group. */
-async function readTopics({ env, worker, settings, max, warn }: PreviewDeps): Promise<ReadBytes[]> {
+async function readTopics({
+  env,
+  worker,
+  settings,
+  max,
+  warn,
+}: PreviewDeps): Promise<{ found: ReadBytes[]; isPartial: boolean }> {
   const { topics } = settings;
   const { isolation = "readUncommitted" } = settings.clients.consumer;
   const connection = connectionOf(settings.clients, "consumer", worker.connection);
@@ -269,11 +278,9 @@ async function readTopics({ env, worker, settings, max, warn }: PreviewDeps): Pr
       return [];
     },
   );
-  if (silent.length > 0) {
-    const rest = silent.length > namesMax ? ` and ${silent.length - namesMax} more` : "";
-    warn(`left out, because no leader responds: ${silent.slice(0, namesMax).join(", ")}${rest}`);
-  }
-  if (assignments.length === 0) return [];
+  const isPartial = silent.length > 0;
+  if (isPartial) warn(`left out, because no leader responds: ${listText(silent)}`);
+  if (assignments.length === 0) return { found: [], isPartial };
   const stopping = new AbortController();
   const timer = env.clock.after(readMs, () => stopping.abort());
   try {
@@ -283,7 +290,7 @@ async function readTopics({ env, worker, settings, max, warn }: PreviewDeps): Pr
       found.push(record);
       if (found.length >= max) break;
     }
-    return found;
+    return { found, isPartial };
   } finally {
     timer.cancel();
   }

@@ -271,7 +271,8 @@ it("an outage gives no lag of 0 in JSON, and no gap in a live consume", { timeou
 it("a preview of many topics waits only once for a frozen broker", { timeout: 200_000 }, async () => {
   await using running = await runCluster({ brokers: 3 });
   const { admin, cluster } = running;
-  const names = Array.from({ length: 200 }, (_, at) => `wide-${at}`);
+  // These are so many that a wait for every few dozen of them would exceed `patienceMs`.
+  const names = Array.from({ length: 600 }, (_, at) => `wide-${at}`);
   await admin.createTopics(names.map((name) => ({ name, partitions: 1, replicationFactor: 1 })));
   await allInSync(admin);
   const { leaderId } = await admin.describeQuorum();
@@ -282,9 +283,17 @@ it("a preview of many topics waits only once for a frozen broker", { timeout: 20
   await producer.send({ topic: healthy.at(-1)!.name, value: "the last one" });
   const file = join(folder, "wide.json");
   writeFileSync(file, JSON.stringify({ name: "wide", ...fileSink, "topics.regex": "wide-.*" }));
-  const missing = new RegExp(`no leader responds: wide-.* and ${names.length - healthy.length - 10} more`);
+  const missing = new RegExp(`no leader responds: wide-.* and ${names.length - healthy.length - 5} more`);
+  const lostFile = join(folder, "lost.json");
+  const lost = topics.find((topic) => !healthy.includes(topic))!.name;
+  writeFileSync(lostFile, JSON.stringify({ name: "lost", ...fileSink, topics: lost }));
   cluster.pause(victim);
   try {
+    const unread: Case = [
+      `connect preview ${lostFile}`,
+      /No records were found in the partitions that respond/,
+    ];
+    expect(await problemOf(unread, cluster.bootstrap)).toBe(null);
     expect(await problemOf([`connect preview ${file}`, missing, /the last one/], cluster.bootstrap)).toBe(
       null,
     );
