@@ -83,21 +83,17 @@ export { type TopicPartition, topicPartitionKey, topicPartitionKeys } from "./to
 export {
   bytes,
   type Codec,
-  FormatProblem,
-  formatProblem,
   int64,
   json,
-  parseExactly,
-  parseJson,
   type RangeDecoder,
   rangeDecoderOf,
   recipeOf,
   string,
-  stringifyJson,
   type TextWriter,
   textWriterOf,
-  validate,
   withRecipe,
 } from "./topics/codecs.ts";
+export { FormatProblem, formatProblem } from "./topics/format-problem.ts";
+export { parseExactly, parseJson, stringifyJson, validate } from "./topics/json-text.ts";
 export { type AnyTopic, type KeyOf, type RawTopic, type Topic, topic, type ValueOf } from "./topics/topic.ts";
 export { changeCount, reportChanges } from "./topics/value-changes.ts";

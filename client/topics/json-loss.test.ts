@@ -2,7 +2,8 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { z } from "zod";
-import { type FormatProblem, json, textWriterOf } from "./codecs.ts";
+import { json, textWriterOf } from "./codecs.ts";
+import type { FormatProblem } from "./format-problem.ts";
 
 function issueOf(value: unknown): string {
   try {

@@ -60,8 +60,16 @@ it("writes the digits that it has read", () => {
   );
 });
 
-it.for([`{${long}:1}`, `[0${long}]`, `[${long}`])("refuses %s, which is not JSON", (text) => {
-  expect(() => read(json(), text)).toThrow("it is not JSON");
+it.for([`{${long}:1}`, `{"a":1, ${long} :1}`, `[-0${long}]`, `[0${long}]`, `[${long}`])(
+  "refuses %s, which is not JSON",
+  (text) => {
+    expect(() => read(json(), text)).toThrow("it is not JSON");
+  },
+);
+
+it("keeps a string that looks like its own mark for an integer", () => {
+  const value = [`\0${long}`, long, "\0"];
+  expect(json().decode(json().encode(value))).toEqual(value);
 });
 
 it("gives a schema a number only where it asks for one, and no digit changes", () => {

@@ -1,11 +1,15 @@
 // core: integers beyond 2^53 in JSON, which `JSON.parse` rounds: finds, reads and writes them.
 
+import { orElse } from "../../base/or-else.ts";
 import { rawJSON } from "../../base/raw-json.ts";
 
 /** 2^53 has this many digits. */
 const longDigits = 16;
-/** With an exponent or a fraction other than zero, it is a floating-point number. */
-const wholeNumber = /(-?\d+)(?:\.0+)?(?![\d.eE])/y;
+/**
+ * With an exponent or a fraction other than zero, it is a floating-point number. With a leading zero or
+ * before a colon it is not JSON, and quotes must not repair it.
+ */
+const wholeNumber = /(-?[1-9]\d*)(?:\.0+)?(?![\d.eE]|\s*:)/y;
 
 const isDigit = (code: number): boolean => code >= 48 && code <= 57;
 
@@ -38,15 +42,25 @@ type OnBigint = (digits: string) => void;
 /** True if a number has these digits, so that JavaScript may have written them. */
 export const fitsNumber = (integer: string | bigint): boolean => String(Number(integer)) === String(integer);
 
-/** Like `JSON.parse`, but an integer beyond 2^53 is a bigint. Parsing twice is far cheaper than a reviver. */
+/** JSON has no other way to write U+0000, so a text without this has no string that starts with it. */
+const mark = "\\u0000";
+
+/** Like `JSON.parse`, but an integer beyond 2^53 is a bigint. A reviver would take three times as long. */
 export function parseWithBigints(text: string, onBigint?: OnBigint): unknown {
-  const rounded: unknown = JSON.parse(text);
-  const quoted = withQuotedIntegers(text, onBigint);
-  return quoted === null ? rounded : withBigints(rounded, JSON.parse(quoted));
+  const marked = withMarkedIntegers(text, onBigint);
+  if (marked === null) return JSON.parse(text);
+  const value = text.includes(mark) ? undefined : orElse((): unknown => JSON.parse(marked), undefined);
+  // The text itself tells its strings from ours, and gives an error the right position.
+  return value === undefined ? withBigints(JSON.parse(text), JSON.parse(marked)) : unmarked(value);
 }
 
-/** Turns the integers beyond 2^53 in valid JSON into strings. Null if it has none. */
-function withQuotedIntegers(text: string, onBigint?: OnBigint): string | null {
+function unmarked(value: unknown): unknown {
+  if (typeof value !== "string") return mapParts(value, unmarked);
+  return value.charCodeAt(0) === 0 ? BigInt(value.slice(1)) : value;
+}
+
+/** Turns the integers beyond 2^53 into strings that start with the mark. Null if the text has none. */
+function withMarkedIntegers(text: string, onBigint?: OnBigint): string | null {
   let quoted = "";
   let copied = 0;
   let isInString = false;
@@ -61,23 +75,29 @@ function withQuotedIntegers(text: string, onBigint?: OnBigint): string | null {
     const digits = isInString ? undefined : wholeNumber.exec(text)?.[1];
     if (digits === undefined || Number.isSafeInteger(Number(digits))) continue;
     onBigint?.(digits);
-    quoted += `${text.slice(copied, at)}"${digits}"`;
+    quoted += `${text.slice(copied, at)}"${mark}${digits}"`;
     copied = wholeNumber.lastIndex;
   }
   return copied === 0 ? null : quoted + text.slice(copied);
 }
 
 function withBigints(rounded: unknown, quoted: unknown): unknown {
-  if (typeof rounded === "number" && typeof quoted === "string") return BigInt(quoted);
+  if (typeof rounded === "number" && typeof quoted === "string") return BigInt(quoted.slice(1));
   return mapParts(rounded, (part, name) => withBigints(part, (quoted as Parts)[name]));
 }
 
 type Parts = Record<string, unknown>;
 
 /** Changes an object or array in place. */
-function mapParts(value: unknown, map: (part: unknown, name: string) => unknown): unknown {
+function mapParts(value: unknown, map: (part: unknown, name: string | number) => unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
-  for (const name of Object.keys(value)) (value as Parts)[name] = map((value as Parts)[name], name);
+  if (Array.isArray(value)) for (let at = 0; at < value.length; at++) value[at] = map(value[at], at);
+  else
+    for (const name of Object.keys(value)) {
+      const part = (value as Parts)[name];
+      const mapped = map(part, name);
+      if (mapped !== part) (value as Parts)[name] = mapped;
+    }
   return value;
 }
 

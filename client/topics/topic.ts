@@ -2,7 +2,8 @@
 import { messageOf } from "../../base/message-of.ts";
 import { RecordFormatError, registryOutageIn, type ValidationIssue } from "../errors.ts";
 import type { BoundCodec, RecordHeaders } from "../schemas/bound-codec.ts";
-import { bytes, type Codec, FormatProblem, type RawPart } from "./codecs.ts";
+import { bytes, type Codec, type RawPart } from "./codecs.ts";
+import { FormatProblem } from "./format-problem.ts";
 
 /** A typed topic. Create it with `topic()`. */
 export interface Topic<KeyOut, ValueOut, KeyIn = KeyOut, ValueIn = ValueOut> {
