@@ -83,33 +83,30 @@ export function stringifyJson(value: unknown, hasBigints = false): Uint8Array {
   return Buffer.from(jsonText(value, hasBigints), "utf8");
 }
 
-const jsonText = (value: unknown, hasBigints: boolean): string => jsonWriter(hasBigints)(value);
+/**
+ * The replacer more than doubles the time, and the error without it costs more still. So a writer starts to
+ * use it with its first bigint.
+ */
+export function jsonWriter(hasBigints: boolean): (value: unknown) => string {
+  let needsReplacer = hasBigints;
+  const onBigint = (): void => {
+    needsReplacer = true;
+  };
+  return (value) => jsonText(value, needsReplacer, onBigint);
+}
 
 /** A bigint is written as its digits. Unless `hasBigints` is set, its `toJSON` comes first, if it has one. */
-export function jsonWriter(hasBigints: boolean): (value: unknown) => string {
-  // The replacer more than doubles the time, and the error without it costs more still, so it comes into
-  // use with the first bigint, and stays.
-  let replacer = hasBigints ? bigintAsDigits : undefined;
-  const stringify = (value: unknown): string | undefined => {
-    try {
-      return JSON.stringify(value, replacer);
-    } catch (error) {
-      if (replacer !== undefined) throw error;
-      const text = JSON.stringify(value, bigintAsDigits);
-      replacer = bigintAsDigits;
-      return text;
-    }
-  };
-  return (value) => {
-    let text: string | undefined;
-    try {
-      text = stringify(value);
-    } catch (error) {
-      throw formatProblem(`it cannot be written as JSON: ${(error as Error).message}`, error);
-    }
-    if (text === undefined) throw formatProblem(`it is ${typeof value}, which JSON cannot contain`);
-    return text;
-  };
+function jsonText(value: unknown, hasBigints: boolean, onBigint?: () => void): string {
+  let text: string | undefined;
+  try {
+    text = hasBigints ? JSON.stringify(value, bigintAsDigits) : JSON.stringify(value);
+  } catch (error) {
+    if (hasBigints) throw formatProblem(`it cannot be written as JSON: ${(error as Error).message}`, error);
+    text = jsonText(value, true);
+    onBigint?.();
+  }
+  if (text === undefined) throw formatProblem(`it is ${typeof value}, which JSON cannot contain`);
+  return text;
 }
 
 export const textIn = (bytes: Uint8Array | null): string => asBuffer(requireBytes("JSON", bytes)).toString();
