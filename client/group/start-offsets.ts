@@ -178,8 +178,9 @@ export class StartOffsets {
       records: partitions.reduce((sum, { skipped }) => sum + skipped, 0),
     };
     const text =
-      'skipping existing records, because the group has no offset for them and offsetReset is "latest"; ' +
-      'to read them, stop the group and run "ottla group reset", and use "earliest" from then on';
+      "skipping existing records, because the group has no offset for them and starts at the end; " +
+      'to read them, stop it, run "ottla group reset GROUP --topic TOPIC --to-earliest", which ' +
+      'shows its plan first, and set offsetReset: "earliest" for the future';
     if (isResetDefaulted || this.#hadOffsets) env.log.warn(facts, text);
     else env.log.info(facts, text);
   }
