@@ -31,8 +31,8 @@ export interface Bookmark {
   readonly inDoubt: readonly number[];
   /** How to find their copies: by this timestamp, in the topic `to` or else in their own. */
   readonly sending?: { readonly timestamp: number; readonly to?: string | undefined } | undefined;
-  /** When letters were last sent. */
-  readonly sentMs?: number | undefined;
+  /** The latest redrives, oldest first. The letters from each offset on were not sent before its time. */
+  readonly runs?: readonly (readonly [offset: number, ms: number])[] | undefined;
   /** Every letter has gone to its own topic, so all that topic's readers have got it. */
   readonly isDirect?: boolean | undefined;
 }

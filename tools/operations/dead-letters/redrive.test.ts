@@ -288,3 +288,30 @@ it("sends a record to a retry topic again if it has failed again since, as after
   await bury(["a"]);
   expect(await sendBack({ to: "t-retry-1" })).toMatchObject({ sent: 1 });
 });
+
+it("sends each failure to a retry topic once, however the redrives are limited", async () => {
+  const failure = fc.record({ offset: fc.nat(2), letters: fc.integer({ min: 1, max: 2 }) });
+  const steps = fc.array(fc.oneof(failure, fc.integer({ min: 1, max: 3 })), { minLength: 6, maxLength: 14 });
+  const property = fc.asyncProperty(steps, async (all) => {
+    const { cluster, bury, sendBack } = await setUp();
+    await create(cluster, {}, "t-retry-1");
+    await cluster.run(
+      cluster.admin.alterGroupOffsets("g", [{ topic: "t-retry-1", partition: 0, offset: 0 }]),
+    );
+    /** The records that have failed since they were last sent, in order. */
+    const owed = new Set<number>();
+    for (const step of [...all, 3]) {
+      await cluster.world.runFor(1_000);
+      if (typeof step === "number") {
+        const due = [...owed].slice(0, step);
+        expect((await sendBack({ to: "t-retry-1", limit: step })).sent).toBe(due.length);
+        for (const offset of due) owed.delete(offset);
+      } else {
+        await bury(Array(step.letters).fill("a"), { group: "g", offset: step.offset });
+        owed.add(step.offset);
+      }
+    }
+  });
+  const [one, two] = [0, 1].map((offset) => ({ offset, letters: 1 }));
+  await fc.assert(property, { seed: testSeed, numRuns: 8, examples: [[[one!, two!, 3, one!, two!, 1]]] });
+});

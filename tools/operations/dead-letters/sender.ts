@@ -36,8 +36,9 @@ type OnResult = (offset: number, refusal: string | null) => void;
 
 const batchLettersMax = 100;
 const batchBytesMax = 8 * 1024 * 1024;
-/** Keeps a bookmark small. */
+/** These keep a bookmark small. */
 const refusedMax = 1_000;
+const runsMax = 20;
 
 export class Sender implements AsyncDisposable {
   readonly #access: ClusterAccess;
@@ -126,6 +127,8 @@ export class Sender implements AsyncDisposable {
     onResult: OnResult,
   ): Promise<void> {
     let { offset, timestamp } = unread.bookmark;
+    const { runs = [] } = unread.bookmark;
+    const run = [offset + 1, Math.floor(this.#access.env.clock.wallMs())] as const;
     let sending: Bookmark["sending"];
     const isDirect = (this.#to === undefined && (offset < 0 || unread.bookmark.isDirect)) || undefined;
     const refused = new Set(unread.bookmark.refused);
@@ -139,7 +142,7 @@ export class Sender implements AsyncDisposable {
         refused: [...refused],
         inDoubt: [...inDoubt],
         sending: inDoubt.size > 0 ? sending : undefined,
-        sentMs: sending?.timestamp ?? unread.bookmark.sentMs,
+        runs: sending === undefined ? runs : [...runs, run].slice(-runsMax),
         isDirect,
       });
     const flush = async (): Promise<void> => {

@@ -123,15 +123,19 @@ export class SentRecords implements Disposable {
     const passed = new Map<string, number>();
     const open = new Set<string>();
     const read = async (unread: Unread): Promise<void> => {
-      // A group that is reset gets a copy in the record's own topic again, but not one in a retry topic.
-      const { isDirect, sentMs, timestamp } = unread.bookmark;
-      const untilMs = isDirect ? Number.POSITIVE_INFINITY : (sentMs ?? timestamp);
+      const { isDirect, runs = [] } = unread.bookmark;
       for await (const [letter, isOpen] of backlog.passed(unread)) {
         this.#signal?.throwIfAborted();
         const content = places.has(placeOf(letter)) ? await this.contentOf(letter) : null;
         if (content === null) continue;
-        if (isOpen) open.add(recordIdOf(letter, content));
-        else passed.set(recordIdOf(letter, content), untilMs);
+        const id = recordIdOf(letter, content);
+        const { offset, timestamp } = letter.record;
+        const sentMs = runs.findLast(([from]) => from <= offset)?.[1] ?? timestamp;
+        if (isOpen) open.add(id);
+        // A group that is reset gets a copy in the record's own topic again, but not one in a retry topic.
+        else if (isDirect) passed.set(id, Number.POSITIVE_INFINITY);
+        // A letter that an earlier one had settled was passed without being sent.
+        else if (timestamp > (passed.get(id) ?? -1)) passed.set(id, sentMs);
       }
     };
     for (const unread of stretches) await read(unread).catch(unlessUnreadable);
