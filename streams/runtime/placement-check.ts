@@ -92,8 +92,13 @@ export class PlacementCheck {
   }
 
   #note(topic: CheckedTopic, key: Uint8Array, partition: number, isSuspect = false): void {
-    if (isMisplaced(topic, key, partition)) topic.hasMisplaced = true;
-    else if (!isSuspect) return;
+    if (!isMisplaced(topic, key, partition)) {
+      if (!isSuspect) return;
+    } else if (!topic.hasMisplaced) {
+      // The first one is looked up at once, however many other suspects have come before it.
+      Object.assign(topic, { hasMisplaced: true, count: 0, nextLookup: 1 });
+      topic.suspects.clear();
+    }
     topic.count++;
     if (topic.suspects.size < suspectsMax) topic.suspects.set(textOf(key), partition);
   }
@@ -147,7 +152,8 @@ export class PlacementCheck {
     else if (!other.source.isInternal)
       await this.#scan(other, null, signal, (key, partition) => suspects.has(key) && note(key, partition));
     const missed = [...found].filter(([key, partitions]) => !partitions.has(suspects.get(key)!));
-    if (missed.length === 0 && found.size >= agreementsMin)
+    const agreed = [...found.keys()].filter((key) => isMisplaced(topic, bytesOf(key), suspects.get(key)!));
+    if (missed.length === 0 && agreed.length >= agreementsMin)
       topic.others = topic.others.filter((each) => each !== other);
     if (missed.length === 0 && found.size > 0) return;
     const [key, [elsewhere] = []] = missed.at(-1) ?? [];

@@ -101,6 +101,23 @@ it.for([false, true])("a join stops if its misplaced table came first; restarted
   expect([await results(), await fixture.committed()]).toEqual([0, 0]);
 });
 
+it.for([
+  ["a new producer misplaces the stream", placed(1)],
+  ["the stream reaches the table's misplaced keys", placed(0, 60).slice(40)],
+] as const)("keys that have met do not vouch for later ones: %s", async ([, later]) => {
+  const { fixture, results } = await setUp();
+  await fixture.send([...placed(0), ...placed(1, 60).slice(40)], names);
+  const { eventsOf } = await fixture.start("a", lookup);
+  await fixture.brokers.world.runFor(10_000);
+  for (let round = 1; round <= 6; round++) {
+    await fixture.send(placed(0));
+    await fixture.until(async () => (await results()) === 40 * round);
+  }
+  for (let round = 0; round < 40; round++) await fixture.send(later);
+  await fixture.until(() => eventsOf("failed").length > 0);
+  expect(eventsOf("failed")[0]!.error.message).toContain("so they never meet");
+});
+
 it("an aggregate stops if merged topics of different sizes share a key", async () => {
   const { fixture, failureOf } = await setUp(3);
   await fixture.send(placed(0, 40, 3), names);
