@@ -15,15 +15,23 @@ it.for([
   ["audit%", "public.audit_log", "public.audit_users"],
   ["internal_*", "internal_a", "internal_b"],
   ["public.users.pass*", "public.users.passwordHash", "public.users.passport"],
+  [".*\\.pasword", "public.users.password", "public.admins.password"],
+  ["public\\.(users|admins)\\.pasword", "public.users.password", "public.admins.password"],
+  ["pubic.(users|admins).ssn", "public.users.ssn", "public.admins.ssn"],
+  ["public[.]users[.]pasword", "public.users.password"],
+  [".*[.]users.(password|tooken)", "public.users.token", "south.users.password"],
 ] as const)("the correction of %s hides %s and %s", ([pattern, ...names]) => {
-  expect(isNear(pattern, names[0])).toBe(true);
-  const corrected = correctionOf(pattern, names[0].split(".")).replace("correct it to ", "");
+  const branch = branchesOf(pattern).find((each) => isNear(each, names[0]))!;
+  const advice = correctionOf(branch, names[0].split("."));
+  const [, from = "", to = ""] = /change (\S+) to (\S+)/.exec(advice) ?? [];
+  const corrected = (/start it with (\S+)/.exec(advice)?.[1] ?? "") + pattern.replace(from, to);
   expect(names.filter(matcherOf(corrected))).toEqual(names);
 });
 
 it.for([" ", ";", "\n"])("asks for commas instead of %j", (separator) => {
   const pattern = `public.users.ssn${separator}public.users.pin`;
   expect(isNear(pattern, "public.users.ssn")).toBe(true);
+  expect(isNear(`.*\\.pin${separator}.*\\.ssn`, "public.users.ssn")).toBe(true);
   expect(correctionOf(pattern, ["public", "users", "ssn"])).toContain("commas");
 });
 

@@ -52,13 +52,14 @@ export const isOptional = (pattern: string): boolean => /^\(.*\)\?$/s.test(patte
 /** The parts of the qualified name that a pattern spells, in lower case. */
 export const partsOf = (pattern: string): string[] =>
   pattern
+    .replaceAll("[.]", ".")
     .replace(/[\\"`^$*]/g, "")
     .toLowerCase()
     .split(".");
 
 /** The pattern once for each of its alternatives, because one of them can miss while the others match. */
 export function branchesOf(pattern: string): string[] {
-  if (isOptional(pattern) || /\[|\\[(|)Q]/.test(pattern)) return [pattern];
+  if (isOptional(pattern) || /\[(?!\.\])|\\[(|)Q]/.test(pattern)) return [pattern];
   const outermost = pattern.split(/\|(?![^(]*\))/);
   if (/\([^)]*\(/.test(pattern) || outermost.includes("")) return [pattern];
   if (outermost.length > 1) return outermost.flatMap(branchesOf);
@@ -72,18 +73,29 @@ export function branchesOf(pattern: string): string[] {
 /** Makes a pattern match in every schema and table that it leaves out. */
 export const anywhere = (pattern: string): string => `.*[.]${pattern.replace(/^\^/, "")}`;
 
-/** The pattern as it was probably meant, if it has a shell's or SQL's wildcards or lacks its first parts. */
-function repaired(pattern: string, name: readonly string[]): string | undefined {
+const matchesName = (pattern: string, name: readonly string[]): boolean =>
+  orElse(() => javaPattern(`(?i)${pattern}`, "pattern").test(name.join(".")), false);
+
+/** The edit that a pattern needs if it has a shell's or SQL's wildcards, or lacks its first parts. */
+function repairOf(pattern: string, name: readonly string[]): string | null {
   const plain = pattern.replace(/(?<=^|(?<!\\)\w)\*|%/g, ".*");
-  const matches = (each: string): boolean =>
-    orElse(() => javaPattern(`(?i)${each}`, "pattern").test(name.join(".")), false);
-  return [...(plain === pattern ? [] : [plain]), anywhere(plain)].find(matches);
+  const wildcards = plain === pattern ? [] : [`change ${pattern.includes("%") ? "%" : "*"} to .*`];
+  if (plain !== pattern && matchesName(plain, name)) return wildcards.join();
+  return matchesName(anywhere(plain), name) ? [...wildcards, "start it with .*[.]"].join(" and ") : null;
 }
 
-/** What to do about a pattern that nearly matches. It covers all that the pattern was meant for. */
+/**
+ * What to do about a pattern that nearly matches. It is an edit, because a replacement that names one table
+ * would expose the others that a wildcard or an alternative is meant for.
+ */
 export function correctionOf(pattern: string, name: readonly string[]): string {
   if (/[\s;]/.test(pattern)) return "separate its entries with commas";
-  return `correct it to ${repaired(pattern, name) ?? name.join(".")}`;
+  const pairs = partsOf(pattern)
+    .reverse()
+    .map((part, at) => [part, name.at(-1 - at)] as const);
+  const [written, meant] = pairs.find(([part, other]) => part !== other?.toLowerCase()) ?? [];
+  const spelling = written && meant ? `change ${written} to ${meant}` : `make it match ${name.join(".")}`;
+  return repairOf(pattern, name) ?? spelling;
 }
 
 /**
@@ -100,9 +112,10 @@ export function nearlyMatches(
   if (isOptional(pattern)) return false;
   if (name.some((_part, at) => matches(name.slice(at).join(".")))) return true;
   const entries = pattern.split(/[\s;]+/);
-  if (entries.length > 1 && entries.some((entry) => partsOf(entry).join() === partsOf(name.join(".")).join()))
-    return true;
-  if (/[*%]/.test(pattern) && repaired(pattern, name) !== undefined) return true;
+  const isNear = (entry: string): boolean =>
+    entry !== "" && nearlyMatches(entry, (each) => matchesName(entry, [each]), name, owners);
+  if (entries.length > 1 && entries.some(isNear)) return true;
+  if (/[*%]/.test(pattern) && repairOf(pattern, name) !== null) return true;
   const parts = partsOf(pattern);
   const last = parts.pop()!;
   if (!resembles(last, name.at(-1)!)) return false;

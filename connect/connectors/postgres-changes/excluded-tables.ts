@@ -71,7 +71,7 @@ export class ExcludedTables {
         near.length === 0 ? [] : list.branches.unmatched([...present(), ...this.#names.values()]);
       const pattern = near.find((each) => unmatched.includes(each));
       if (pattern === undefined) continue;
-      const remedy = `${correctionOf(pattern, parts)}, or write (${pattern})? to capture that`;
+      const remedy = `${correctionOf(pattern, parts)}, or to capture that, list it alone as (${pattern})?`;
       throw new UnmatchedError(
         `${pattern} in ${option} matches nothing, but resembles ${name}; ${remedy}`,
         option,

@@ -149,7 +149,7 @@ describe("protected columns", { ...skipWhen(missingPostgres), timeout: 60_000 },
     for (const pattern of slips) {
       await expect(shop.run({ [option]: pattern }), pattern).rejects.toThrow("matches no column");
     }
-    await expect(shop.preview({ [option]: "users.password" })).rejects.toThrow("it to .*[.]users.password");
+    await expect(shop.preview({ [option]: "users.password" })).rejects.toThrow("start it with .*[.],");
     expect(await shop.slot()).toBeUndefined();
     const { warnings } = await shop.run({
       [option]: "(public.users.pin)?,public.later.card,hr\\..*\\.password",
@@ -219,9 +219,9 @@ describe("protected columns", { ...skipWhen(missingPostgres), timeout: 60_000 },
       await using shop = await ChangeFixture.create(server, hidden);
       for (const pattern of ["secrets", "secret.*", "public.secerts", "shop.secrets", "public.sec*"])
         await expect(shop.run({ "table.exclude.list": pattern }), pattern).rejects.toThrow(
-          "resembles public.secrets; correct it to",
+          /resembles public.secrets; (change|start it with)/,
         );
-      await expect(shop.run({ "schema.exclude.list": "privat" })).rejects.toThrow("correct it to private");
+      await expect(shop.run({ "schema.exclude.list": "privat" })).rejects.toThrow("change privat to private");
       await shop.run({ "table.exclude.list": "private.secrets,public.later,public\\.tmp_.*" });
     });
 

@@ -137,7 +137,7 @@ export class ProtectedColumns {
         const whole = partsOf(pattern).length < 3 ? anywhere(pattern) : pattern;
         throw new UnmatchedError(
           `${pattern} in ${list.option} matches no column (schema.table.column), so nothing would be ` +
-            `hidden; ${remedy}, or write (${whole})? instead if the column was dropped or is yet to be added`,
+            `hidden; ${remedy}, or list it alone as (${whole})? if the column was dropped or is yet to come`,
           list.option,
         );
       };
