@@ -94,6 +94,7 @@ export {
   withRecipe,
 } from "./topics/codecs.ts";
 export { FormatProblem, formatProblem } from "./topics/format-problem.ts";
-export { parseExactly, parseJson, stringifyJson, validate } from "./topics/json-text.ts";
+export { parseExactly, parseJson, stringifyJson } from "./topics/json-text.ts";
+export { validate } from "./topics/standard-schema.ts";
 export { type AnyTopic, type KeyOf, type RawTopic, type Topic, topic, type ValueOf } from "./topics/topic.ts";
 export { changeCount, reportChanges } from "./topics/value-changes.ts";

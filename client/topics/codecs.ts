@@ -8,7 +8,8 @@ import { oneOf, readOptions } from "../options/read-options.ts";
 import type { BoundCodec, CodecBinding } from "../schemas/bound-codec.ts";
 import { FormatProblem, formatProblem, requireBytes } from "./format-problem.ts";
 import { findJsonLosses } from "./json-loss.ts";
-import { jsonReader, jsonWriter, readsBack, textIn, validate } from "./json-text.ts";
+import { jsonReader, jsonWriter, readsBack, textIn } from "./json-text.ts";
+import { validate } from "./standard-schema.ts";
 import { fieldOf, noteChange } from "./value-changes.ts";
 
 /**
@@ -278,7 +279,8 @@ export interface JsonOptions {
   /**
    * How integers beyond 2^53 are read, such as the 64-bit ids of other languages. By default they are
    * bigints, and smaller integers are numbers. `"number"` rounds them, which suits measurements. `"bigint"`
-   * reads like the default, and also lets Streams store small bigints, and ignores `BigInt.prototype.toJSON`.
+   * never gives a schema a number for them, lets Streams store small bigints, and ignores
+   * `BigInt.prototype.toJSON`.
    */
   readonly longIntegers?: "number" | "bigint" | undefined;
 }
@@ -318,7 +320,7 @@ export function json(first?: StandardSchemaV1 | JsonOptions, second?: JsonOption
   const given = [second, first].find((one) => one !== schema && typeof one === "object");
   const { longIntegers } = readOptions("json", jsonRules, given ?? {});
   const hasBigints = longIntegers === "bigint";
-  const read = jsonReader(schema, longIntegers === "number");
+  const read = jsonReader(schema, longIntegers);
   const write = jsonWriter(hasBigints);
   const textOf = (value: unknown): string => {
     const output = schema === undefined ? value : validate(schema, value);

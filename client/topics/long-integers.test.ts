@@ -99,6 +99,66 @@ it.for([
   expect(read(json(schema), JSON.stringify({ at: 2 ** 60 }))).toEqual(expected);
 });
 
+it("gives each field the type that it expects, whatever its neighbors and the schema around it", () => {
+  const written = (integer: bigint): bigint => BigInt(String(Number(integer)));
+  const asDate = (nanos: number): Date => new Date(nanos / 1e6);
+  /** The schema of a field, whether it needs a number, and its output. */
+  const kinds: [z.ZodType | null, boolean, (integer: bigint) => unknown][] = [
+    [null, false, () => undefined],
+    [z.coerce.bigint(), false, BigInt],
+    [z.coerce.bigint().transform((id) => id.toString(16)), false, (id) => id.toString(16)],
+    [z.coerce.string(), false, String],
+    [z.unknown(), false, BigInt],
+    [z.number(), true, Number],
+    [z.number().catch(0), true, Number],
+    [z.number().transform(asDate).nullable().catch(null), true, (nanos) => asDate(Number(nanos))],
+    [z.preprocess((nanos) => asDate(nanos as number), z.date()), true, (nanos) => asDate(Number(nanos))],
+  ];
+  const around: ((schema: z.ZodType) => z.ZodType)[] = [
+    (schema) => schema,
+    (schema) => z.union([schema, z.string()]),
+    (schema) => z.union([schema, z.object({})]),
+    (schema) => schema.catch(null),
+  ];
+  const integer = fc.bigInt(2n ** 60n, 2n ** 61n);
+  const field = fc.tuple(fc.constantFrom(...kinds), fc.oneof(integer, integer.map(written)));
+  const property = fc.property(
+    fc.array(field, { maxLength: 4 }),
+    fc.constantFrom(...around),
+    (fields, wrap) => {
+      const named = fields.map(([[schema, needsNumber, outputOf], id], at) => {
+        return {
+          name: `f${at}`,
+          schema,
+          id,
+          isChanged: needsNumber && written(id) !== id,
+          output: outputOf(id),
+        };
+      });
+      const kept = named.filter(({ schema }) => schema !== null);
+      const codec = json(wrap(z.object(Object.fromEntries(kept.map(({ name, schema }) => [name, schema!])))));
+      const text = `{${named.map(({ name, id }) => `"${name}":${id}`)}}`;
+      if (named.some(({ isChanged }) => isChanged))
+        expect(() => read(codec, text)).toThrow("change the digits");
+      else
+        expect(read(codec, text)).toEqual(Object.fromEntries(kept.map(({ name, output }) => [name, output])));
+    },
+  );
+  fc.assert(property, { numRuns: 500 });
+});
+
+it("reads a long number beside a field that accepts only bigints", () => {
+  const codec = json(z.array(z.object({ id: z.bigint(), at: z.number().catch(0), end: z.number() })));
+  const text = `[${Array(40).fill(`{"id":${long},"at":${2 ** 60},"end":${2 ** 61}}`)}]`;
+  expect(read(codec, text)).toEqual(Array(40).fill({ id: long, at: 2 ** 60, end: 2 ** 61 }));
+});
+
+it("does not take a schema's changing output for the wish for a number", () => {
+  let count = 0;
+  const codec = json(z.object({ id: z.coerce.string(), number: z.number().default(() => ++count) }));
+  expect(read(codec, `{"id":${long},"stripped":${long + 2n}}`).id).toBe(String(long));
+});
+
 it("rounds only if asked to", () => {
   expect(read(json({ longIntegers: "number" }), `${long}`)).toBe(Number(long));
   expect(() => json({ longInteger: "bigint" } as never)).toThrow('did you mean "longIntegers"');

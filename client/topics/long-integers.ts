@@ -88,34 +88,34 @@ function withBigints(rounded: unknown, quoted: unknown): unknown {
 
 type Parts = Record<string, unknown>;
 
-/** Changes an object or array in place. */
-function mapParts(value: unknown, map: (part: unknown, name: string | number) => unknown): unknown {
+/** Changes an object or array in place, and writes only the parts that differ. */
+function mapParts(value: unknown, map: (part: unknown, key: string | number) => unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) for (let at = 0; at < value.length; at++) value[at] = map(value[at], at);
-  else
-    for (const name of Object.keys(value)) {
-      const part = (value as Parts)[name];
-      const mapped = map(part, name);
-      if (mapped !== part) (value as Parts)[name] = mapped;
-    }
+  for (const key of Array.isArray(value) ? value.keys() : Object.keys(value)) {
+    const part = (value as Parts)[key];
+    const mapped = map(part, key);
+    if (mapped !== part) (value as Parts)[key] = mapped;
+  }
   return value;
 }
 
-/**
- * Calls `convert` for each bigint at or below `path`, and puts its result there. The path is that of a
- * schema's issue, and so need not exist in `value`.
- */
+/** Replaces each bigint with the result of `convert`. The array of keys is reused. */
 export function mapBigints(
   value: unknown,
-  path: readonly PropertyKey[],
-  convert: (integer: bigint) => unknown,
+  convert: (integer: bigint, keys: readonly PropertyKey[]) => unknown,
 ): unknown {
-  if (typeof value === "bigint") return convert(value);
-  const [first, ...rest] = path;
-  if (first === undefined) return mapParts(value, (part) => mapBigints(part, path, convert));
-  if (typeof value === "object" && value !== null && Object.hasOwn(value, first))
-    Reflect.set(value, first, mapBigints(Reflect.get(value, first), rest, convert));
-  return value;
+  const keys: PropertyKey[] = [];
+  const visit = (part: unknown): unknown => {
+    if (typeof part === "bigint") return convert(part, keys);
+    return mapParts(part, visitPart);
+  };
+  const visitPart = (part: unknown, key: PropertyKey): unknown => {
+    keys.push(key);
+    const mapped = visit(part);
+    keys.pop();
+    return mapped;
+  };
+  return visit(value);
 }
 
 /** A replacer for `JSON.stringify`. It reads the holder, since programs often give bigints a `toJSON`. */
