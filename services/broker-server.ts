@@ -160,7 +160,7 @@ export class BrokerServer implements MetadataFollower {
     const settings = coordinatorSettingsOf(config, topicConfigs);
     const image = (): MetadataImage => metadata.image;
     const { nodeId } = broker;
-    const connect = (id: number) => connections.connect(id);
+    const connect = (id: number) => this.reachability.watch(id, connections.connect(id));
     const isBehind = (): boolean => !metadata.isCurrent;
     this.groups = createGroupCoordinator({ env, nodeId, settings, replicas, image, isBehind });
     const partition: ReplicaSet["partition"] = (topicId, index) => replicas.partition(topicId, index);

@@ -2,13 +2,15 @@
 // broker reports them in its heartbeats, and the controller moves their leaderships.
 //
 // A working pull stream is proof enough, so a healthy cluster is not probed. A broker is probed when it is
-// unfenced and when its stream falls silent, and from then on until it responds, whether it leads or not.
+// unfenced, when its stream falls silent and when a call to it fails, and from then on until it responds,
+// whether it leads or not.
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/ports/clock.ts";
 import type { Log } from "../../base/ports/log.ts";
 import { Pace } from "../../cluster/machine/pace.ts";
 import type { BrokerImage, MetadataImage } from "../../cluster/metadata/image.ts";
 import { pullHeartbeatMs } from "../../cluster/replication/pull-pacing.ts";
+import { unaryMethods } from "../../proto/peer/codec.ts";
 import type {
   PeerAddress,
   PeerCaller,
@@ -68,6 +70,7 @@ function textOf({ address: { nodeId, host, port }, settledAtMs }: Peer, nowMs: n
 export class PeerReachability {
   readonly #options: PeerReachabilityOptions;
   readonly #peers = new Map<number, Peer>();
+  readonly #watched = new WeakMap<PeerCaller, PeerCaller>();
   readonly #pace = new Pace(tickMs);
   readonly #realClock: Clock;
   #timer: Timer;
@@ -91,9 +94,21 @@ export class PeerReachability {
       .map(([, peer]) => ({ kind: "peer-unreachable", text: `it ${textOf(peer, clock.monotonicMs())}` }));
   }
 
-  /** Returns a caller whose pull streams count as evidence. */
+  /** Returns a caller whose pull streams and failed calls count as evidence. */
   watch(nodeId: number, caller: PeerCaller): PeerCaller {
-    return { ...caller, openPull: () => this.#watchPull(nodeId, caller.openPull()) };
+    // A broker that copies nothing from this peer has only its calls to go by.
+    const onFailure = (error: unknown): never => {
+      const peer = this.#peers.get(nodeId);
+      if (peer !== undefined) peer.probeAtMs ??= this.#options.clock.monotonicMs() + reprobeMs;
+      throw error;
+    };
+    const watched = this.#watched.get(caller) ?? {
+      ...caller,
+      ...unaryMethods((name, request, options) => caller[name](request as never, options).catch(onFailure)),
+      openPull: () => this.#watchPull(nodeId, caller.openPull()),
+    };
+    this.#watched.set(caller, watched);
+    return watched;
   }
 
   stop(): void {

@@ -89,6 +89,8 @@ const bugs: Readonly<Record<string, string>> = {
   "queues-jan4z-116": "a deposed leader granted a claim on a job that its successor had finished",
   "tiered-jan5p-148": "a crash made a replica forget a producer whose batches were only remote",
   "jan6a-145": "a coordinator that had been paused fenced the successor of a static member",
+  "mypu0eql5q-36":
+    "a leader that copied nothing from a coordinator did not report that it could not reach it",
 };
 
 export const regressionSeeds: string[] = Object.keys(bugs);
