@@ -9,11 +9,13 @@ const typoLengthMin = 6;
 
 const plain = (name: string): string => name.toLowerCase().replace(/(?<=[^_])[_\- ]/g, "");
 
+const wordsOf = (name: string): string[] =>
+  name.split(/[_\- ]|(?<=[a-z])(?=[A-Z])/).flatMap((word) => word.toLowerCase() || []);
+
 /** So do short words, as in client_id and client_ip. */
 const withoutShortWords = (name: string): string =>
-  name
-    .split(/[_\- ]|(?<=[a-z])(?=[A-Z])/)
-    .map((word) => (word.length > 2 ? word.toLowerCase() : "?"))
+  wordsOf(name)
+    .map((word) => (word.length > 2 ? word : "?"))
     .join();
 
 /** A name that is listed twice is meant as it is written, whatever it resembles. */
@@ -100,8 +102,8 @@ export function correctionOf(pattern: string, name: readonly string[]): string {
 
 /**
  * Whether a pattern seems meant for the table or column with this qualified name: it lacks the first parts,
- * misspells one, or is no regular expression but a list or a glob. `owners` are the schemas or tables that
- * exist, which it may name on purpose.
+ * misspells one, has only one word of a column's name, or is no regular expression but a list or a glob.
+ * `owners` are the schemas or tables that exist, which it may name on purpose.
  */
 export function nearlyMatches(
   pattern: string,
@@ -118,7 +120,8 @@ export function nearlyMatches(
   if (/[*%]/.test(pattern) && repairOf(pattern, name) !== null) return true;
   const parts = partsOf(pattern);
   const last = parts.pop()!;
-  if (!resembles(last, name.at(-1)!)) return false;
+  const isColumnWord = name.length === 3 && wordsOf(name[2]!).includes(last);
+  if (!isColumnWord && !resembles(last, name.at(-1)!)) return false;
   if (matches(name.with(-1, last).join("."))) return true;
   const isOwner = (owner: string): boolean => owner.toLowerCase() === parts.join(".");
   return !hasWildcard(pattern) && (isOwner(name.at(-2) ?? "") || !owners().some(isOwner));

@@ -393,11 +393,15 @@ export class Capture {
     const table = this.#tables.get(relation.oid);
     const lineage = [relation, ...(table === undefined ? [] : lineageOf(table, this.#tables).slice(1))];
     const target = this.selection.targetOf(lineage);
-    if (target === null) {
+    // A migration builds a table under a temporary name, and may have given it an excluded one since.
+    const { excluded, excludedSchemas } = this.selection;
+    const isExcluded = table && (excluded.matches(fullName(table)) || excludedSchemas.matches(table.schema));
+    if (target === null || (isExcluded && this.known.isNew(fullName(target)))) {
       this.known.noteMissed([relation.oid]);
       return null;
     }
     await this.#define(this.protectedColumns.isUsed ? [...lineage, ...this.#partitioned()] : [target]);
+    if (table !== undefined) this.protectedColumns.noteColumns(this.#known(table));
     const details = this.#definitions.get(target.oid) ?? null;
     const protectedAs = this.#protectedAs(relation, lineage, table === undefined);
     const source = { relation, target, lineage, details, protectedAs };

@@ -176,6 +176,28 @@ describe("protected columns", { ...skipWhen(missingPostgres), timeout: 60_000 },
     expect([rowsOf(await corrected.take(1)), [...shop.flags.ids]]).toEqual([[row], []]);
   });
 
+  const rebuild = `CREATE TABLE t_new (LIKE t INCLUDING ALL); INSERT INTO t_new TABLE t; DROP TABLE t;
+    ALTER TABLE t_new RENAME TO t`;
+  const swap = `ALTER TABLE t ADD card_new text; UPDATE t SET card_new = card; ALTER TABLE t DROP card;
+    ALTER TABLE t RENAME card_new TO card`;
+  it.each([
+    ["column.exclude.list", "public.t.card", rebuild],
+    ["column.exclude.list", "public.t.card", swap],
+    [mask, "public.t.card", rebuild],
+    ["table.exclude.list", "public.t", rebuild],
+  ])("%s covers the temporary names within a migration: %#", async (option, pattern, migration) => {
+    await using shop = await ChangeFixture.create(
+      server,
+      `${plain}; ${insert("t")}; CREATE TABLE u (n int PRIMARY KEY); CREATE PUBLICATION p FOR ALL TABLES`,
+    );
+    await using reader = shop.start({ [option]: pattern, "publication.name": "p" });
+    await reader.drain();
+    await shop.db.sql(`BEGIN; ${migration}; COMMIT; INSERT INTO u VALUES (1)`);
+    const rows = rowsOf(await reader.drain());
+    expect(rows).toContain("");
+    expect(rows.join()).not.toContain("secret");
+  });
+
   it("continues when a table that it does not capture is dropped with its hidden column", async () => {
     await using shop = await ChangeFixture.create(server, `${plain}; CREATE TABLE legacy (card text)`);
     const options = { "table.include.list": "public.t", "column.exclude.list": "public.legacy.card" };

@@ -178,6 +178,14 @@ export class ProtectedColumns {
     return found;
   }
 
+  /** The stream may know them by the temporary names of a migration that has ended since. */
+  noteColumns(table: KnownTable): void {
+    for (const { name: column } of table.columns ?? []) {
+      const name = `${fullName(table)}.${column}`;
+      if (this.#protects(name)) this.#remember(name, column, [table]);
+    }
+  }
+
   /** Protects a partition's columns in `target` too, through which its rows are read. */
   extend(partition: KnownTable, target: KnownTable): void {
     for (const { name: column } of partition.columns ?? []) {
@@ -222,13 +230,18 @@ export class ProtectedColumns {
    * Adds such a column to `found` if it can be excluded without losing another, and throws otherwise.
    */
   #checkUnknownNames({ columns }: Columns, table: KnownTable, found: Map<string, string[]>): void {
-    for (const { matched, numbers } of this.#entriesOf(table.oid)) {
+    const entries = this.#entriesOf(table.oid);
+    for (const { matched, numbers } of entries) {
       const number = numbers[table.oid]!;
       const first = table.columns?.filter((column) => column.number < number).length ?? number - 1;
       const candidates = columns.slice(first, number).map(({ name }) => name);
       const isIt = (name: string): boolean =>
         found.get(name)?.includes(matched) === true && (numberOf(table, name) ?? number) === number;
-      if (columns.some(({ name }) => isIt(name))) continue;
+      // The name may still be that of the column which this one has replaced.
+      const isReused = entries.some(
+        (other) => other.matched === matched && other.numbers[table.oid]! < number,
+      );
+      if (!isReused && columns.some(({ name }) => isIt(name))) continue;
       const suspects = candidates.filter((name) => !found.has(name) && numberOf(table, name) === undefined);
       if (suspects.length === 0) continue;
       const { option } = this.#lists.find((list) => list.matches(matched))!;
