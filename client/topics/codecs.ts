@@ -279,7 +279,7 @@ export interface JsonOptions {
   /**
    * How integers beyond 2^53 are read, such as the 64-bit ids of other languages. By default they are
    * bigints, and smaller integers are numbers. `"number"` rounds them, which suits measurements. `"bigint"`
-   * never gives a schema a number for them, lets Streams store small bigints, and ignores
+   * never gives a schema a number for them, lets Streams use small bigints as keys, and ignores
    * `BigInt.prototype.toJSON`.
    */
   readonly longIntegers?: "number" | "bigint" | undefined;

@@ -179,6 +179,17 @@ it.for([
   expect(String(codecFor(codec, "key", "count").encode(value))).toBe(text);
 });
 
+it("Streams stores small bigints in values, and in keys with the codec that its refusal names", () => {
+  const declared = json({ longIntegers: "bigint" });
+  const value = { ids: [2n, 2, long] };
+  for (const codec of ["json", json(), declared] as const) {
+    const stored = codecFor(codec, "value", "join");
+    expect(stored.decode(stored.encode(value))).toEqual(value);
+  }
+  expect(() => codecFor("json", "key", "count").encode(2n)).toThrow('json({ longIntegers: "bigint" })');
+  expect(String(codecFor(declared, "key", "count").encode(value))).toBe(`{"ids":[2,2,${long}]}`);
+});
+
 it("Streams keeps a large floating-point number a number", () => {
   for (const codec of [json(), json(z.number())] as Codec<unknown>[]) {
     const stored = codecFor(codec, "value", "sum");

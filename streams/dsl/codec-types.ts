@@ -3,7 +3,7 @@
 import { int64, recipeOf, withRecipe } from "../../client/core.ts";
 import { topologyError } from "../errors.ts";
 import type { AnyCodec } from "../topology/operator.ts";
-import { decodedJson, jsonCodec, type NumberCodec } from "./internal-json.ts";
+import { decodedJson, jsonCodec, jsonKeyCodec, type NumberCodec } from "./internal-json.ts";
 
 export { jsonCodec };
 
@@ -20,7 +20,7 @@ export const countCodec: NumberCodec = withRecipe(
 
 /** The codec with which `operator` stores or repartitions the keys or values of a stream. */
 export function codecFor(codec: NodeCodec, part: "key" | "value", operator: string): AnyCodec {
-  if (codec === "json") return jsonCodec;
+  if (codec === "json") return part === "key" ? jsonKeyCodec : jsonCodec;
   if (codec !== "mixed") return internalCodec(codec, part === "key");
   const text = `${operator}: it follows streams with different codecs for their ${part}s`;
   throw topologyError(`${text}; choose one with .codecs({ ${part}: ... })`);

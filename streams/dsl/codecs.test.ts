@@ -132,7 +132,6 @@ describe("the default JSON codec", () => {
     [{ a: { b: new Map() } }, 'its field "a.b" is an instance of Map'],
     [[Number.NaN], 'its field "[0]" is NaN'],
     [Number.POSITIVE_INFINITY, "it is Infinity"],
-    [{ id: 1n }, "BigInt"],
     [new Uint16Array(1), "it is an instance of Uint16Array"],
     [new URL("https://example.com"), "it is an instance of URL"],
     [{ run: () => 1 }, 'its field "run" is a function'],

@@ -26,8 +26,8 @@ export type JsonOrigin = Omit<Extract<NonNullable<ReturnType<typeof recipeOf>>, 
 
 const remedy = "use JSON values, or give it a codec with .codecs(...) or the operator's codec argument";
 const bigintRefusal =
-  "it holds a BigInt, which the default codec of stores and internal topics cannot write; map it to a " +
-  'string, or give it a codec with .codecs(...), such as json({ longIntegers: "bigint" })';
+  "it holds a small BigInt, which as a key would differ from the equal number; map it to a string, or pass " +
+  'the key codec json({ longIntegers: "bigint" }) to groupBy() or codecs()';
 /** Precedes tagged JSON. No JSON text starts with it, so an earlier release fails rather than misread it. */
 const taggedMark = 2;
 
@@ -35,14 +35,19 @@ export function isTaggedJson(bytes: Uint8Array | null): boolean {
   return bytes?.[0] === taggedMark;
 }
 
-/** The default codec for keys and values that user functions return. */
-export const jsonCodec: NumberCodec = withRecipe<NumberCodec>(
-  {
-    ...withTaggedForm(encodePlain, parseJson, isReadType, false),
-    holds: (value) => Number.isFinite(value) && !Object.is(value, -0),
-  },
-  { kind: "json", schemas: [null] },
-);
+function defaultCodec(isKey: boolean): NumberCodec {
+  return withRecipe<NumberCodec>(
+    {
+      ...withTaggedForm(encodePlain, parseJson, (part) => isReadType(part, isKey), false),
+      holds: (value) => Number.isFinite(value) && !Object.is(value, -0),
+    },
+    { kind: "json", schemas: [null] },
+  );
+}
+
+/** The default codecs for the values and the keys that user functions return. */
+export const jsonCodec: NumberCodec = defaultCodec(false);
+export const jsonKeyCodec: NumberCodec = defaultCodec(true);
 
 function encodePlain(value: unknown): Uint8Array {
   // Serializing comes first because it detects cycles.
@@ -56,8 +61,8 @@ function encodePlain(value: unknown): Uint8Array {
  * What a new version of an input's schema can bring into a value without the compiler knowing. NaN is usually
  * a mistake instead, and as a key, a small bigint would silently differ from the equal number.
  */
-function isReadType(value: unknown): boolean {
-  if (typeof value === "bigint") return !Number.isSafeInteger(Number(value));
+function isReadType(value: unknown, isKey: boolean): boolean {
+  if (typeof value === "bigint") return !isKey || !Number.isSafeInteger(Number(value));
   if (value instanceof Date) return !Number.isNaN(value.getTime());
   return value instanceof Uint8Array || value instanceof Decimal;
 }
@@ -107,7 +112,7 @@ export function decodedJson(origin: JsonOrigin, isKey = false): Codec<unknown> {
   const { schemas, hasLongIntegers = false, hasBigints = false, isDynamic = false, read } = origin;
   const revivers = schemas.filter((schema) => schema !== null);
   if (revivers.length === 0 && !hasBigints && !isDynamic) {
-    if (!hasLongIntegers) return jsonCodec;
+    if (!hasLongIntegers) return isKey ? jsonKeyCodec : jsonCodec;
     return withRecipe({ ...(isKey ? keysWithDigits() : jsonCodec) }, { ...origin, kind: "json" });
   }
   const parse = hasBigints ? parseExactly : parseJson;
@@ -126,20 +131,21 @@ export function decodedJson(origin: JsonOrigin, isKey = false): Codec<unknown> {
     // After a merge, the schema of one stream might turn a string of another stream into a Date.
     if (loss === null && schemas.length === 1 && !hasBigints) return plain;
     const bytes = writesBigints && !hasBigints ? serialize(value, true) : plain;
-    const changed = findChange(value, decode(bytes));
+    // A key with declared bigints has the bytes that its topic has, and so a small one returns as a number.
+    const changed = findChange(value, decode(bytes), isKey && hasBigints);
     if (changed !== null) throw refusal(changed);
     return bytes;
   };
   const isTagged = (part: unknown): boolean =>
-    isReadType(part) || (isDynamic && (typeof part === "number" || typeof part === "bigint"));
+    isReadType(part, isKey) || (isDynamic && (typeof part === "number" || typeof part === "bigint"));
   return withRecipe(withTaggedForm(encode, decode, isTagged, true), { ...origin, kind: "json" });
 }
 
 /** A key's bytes decide its partition, so its long integers are written as in its topic, without tags. */
 function keysWithDigits(): Codec<unknown> {
-  const exact = decodedJson({ schemas: [null], hasBigints: true });
+  const exact = decodedJson({ schemas: [null], hasBigints: true }, true);
   const encode = (key: unknown): Uint8Array | null => {
-    const bytes = jsonCodec.encode(key)!;
+    const bytes = jsonKeyCodec.encode(key)!;
     return bytes.length >= 16 && /\d{16}/.test(asBuffer(bytes).toString()) ? exact.encode(key) : bytes;
   };
   return { ...exact, encode };
@@ -211,7 +217,8 @@ function findLoss(value: unknown, needsMethods: boolean, accepts?: (part: unknow
 }
 
 /** Compares a value with what decoding its JSON returns. */
-function findChange(value: unknown, restored: unknown): Loss | null {
+function findChange(value: unknown, restored: unknown, allowsNumbers: boolean): Loss | null {
+  if (allowsNumbers && typeof value === "bigint" && restored === Number(value)) return null;
   if (!isObjectOrArray(value)) return value === restored || value === undefined ? null : { path: "", value };
   if (!isObjectOrArray(restored)) return { path: "", value };
   const isRestored = isPlain(restored)
@@ -221,7 +228,7 @@ function findChange(value: unknown, restored: unknown): Loss | null {
   // `revive` has compared the serialized forms.
   if (!isPlain(value) && typeof value.toJSON === "function") return null;
   for (const name of Object.keys(value)) {
-    const change = findChange(value[name], restored[name]);
+    const change = findChange(value[name], restored[name], allowsNumbers);
     if (change !== null) return within(value, name, change);
   }
   return null;
