@@ -96,10 +96,12 @@ describe("sources", () => {
       "app-ottla-manifest",
       "in-dlq",
       "in.failed",
+      "in-retry-1",
       "__consumer_offsets",
     ];
     const policy = deadLetter({ topic: (name) => `${name}.failed` });
     expect([...matchPatterns(app, ["in", ...own], policy).values()]).toEqual([["in"]]);
+    expect([...matchPatterns(app, ["jobs-retry-1"], policy).values()]).toEqual([["jobs-retry-1"]]);
   });
 
   it("refuses overlapping sources", () => {

@@ -80,7 +80,8 @@ export function outsideTopics({ graph }: StreamsDefinition): {
 
 /**
  * Returns the topics that each pattern selects. The application's own topics are left out, as it would
- * otherwise process what it writes without end. Throws StreamsError WRONG_TOPIC if patterns overlap.
+ * otherwise process what it writes without end. So are the retry topics of a selected topic, which repeat its
+ * records. Throws StreamsError WRONG_TOPIC if patterns overlap.
  */
 export function matchPatterns(
   app: StreamsDefinition,
@@ -97,6 +98,8 @@ export function matchPatterns(
     if (isReserved || written.has(name) || isNamedLikeInternal(app.id, name)) continue;
     const [first, second] = sources.filter(({ pattern }) => pattern!.test(name));
     if (first === undefined) continue;
+    const retried = /^(.+)-retry-\d+$/.exec(name)?.[1];
+    if (retried !== undefined && topics.includes(retried) && first.pattern!.test(retried)) continue;
     if (second !== undefined) {
       const text = `the topic ${name} matches both ${first.pattern} and ${second.pattern}`;
       throw new StreamsError("WRONG_TOPIC", `${text}; a topic can have only one source, so narrow a pattern`);

@@ -120,6 +120,7 @@ export class InputChoice {
       if (head === null && !this.#isDrained(queue, nowMs, this.#settings.idleWaitMs)) return null;
       if (head !== null && (next === null || this.#precedes(queue, next))) next = queue;
     }
+    if (next !== null && next.source.time !== "record") next = this.#earlierTable(next) ?? next;
     if (this.#streams.size > 0) this.#moveHorizon(hasCalls);
     if (next !== null && this.#waitsForTable(next)) next = this.#oldestNeeded();
     if (next === null || !this.#settings.hasState) return next;
@@ -129,6 +130,21 @@ export class InputChoice {
     this.#checkOrder(next);
     if (this.#streams.has(next.source)) this.#overwritten.streamMs = timeOf(next);
     return next;
+  }
+
+  /**
+   * A table without a `time` option has the times of its writes, which can be ahead of all of a stream's
+   * history. Its records then go first if they were written first, as they would in a running application.
+   */
+  #earlierTable(stream: InputQueue): InputQueue | undefined {
+    const { tables } = this.#flow;
+    if (tables.size === 0 || tables.has(stream.source)) return undefined;
+    return this.#queues.find(({ source, head, time }) => {
+      if (head === null || !tables.has(source) || source.isInternal || source.time !== "record") return false;
+      return (
+        (time < 0 ? head.timestamp : time) > timeOf(stream) && head.timestamp <= stream.head!.raw.timestamp
+      );
+    });
   }
 
   #moveHorizon(hasCalls: boolean): void {

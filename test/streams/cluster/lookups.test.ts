@@ -147,3 +147,27 @@ it("does not wait a commit interval for the marker of a transaction on its table
   await world.runFor(200);
   expect(found).toEqual(["Ada"]);
 });
+
+it("finds the entries that were written before an import, although its event times are older", async () => {
+  const fixture = await open();
+  const keys = Array.from({ length: 50 }, (_, at) => `k${at}`);
+  const write = async (value: string, to: typeof input): Promise<void> => {
+    await fixture.brokers.world.runFor(1_000);
+    await fixture.send(
+      keys.map((key) => ({ key, value })),
+      to,
+    );
+  };
+  await write("before", customers);
+  await write("imported", input);
+  await write("after", customers);
+  const found: unknown[] = [];
+  await fixture.start("a", (app) =>
+    app
+      .stream(input, { time: () => 1 })
+      .leftJoin(app.table(customers), (_order, customer) => customer)
+      .forEach((customer) => void found.push(customer)),
+  );
+  await fixture.until(() => found.length === keys.length);
+  expect(found).toEqual(keys.map(() => "before"));
+});
