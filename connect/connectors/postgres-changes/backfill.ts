@@ -72,7 +72,7 @@ export async function requestBackfill(
   const mode = capture.options["snapshot.mode"];
   if (mode === "initial_only") throw new ConfigError("snapshot.mode=initial_only captures no changes");
   if (readOffset(offset).snapshot !== "complete" || readOffset(offset).position === null) {
-    throw new ConfigError("the connector is not streaming yet; wait until its first snapshot has finished");
+    throw new ConfigError("the connector is not streaming yet; wait until its snapshot has finished");
   }
   if (capture.server.isStandby) throw new ConfigError("a backfill needs the primary server, not a standby");
   const survey = await capture.survey();

@@ -1,6 +1,7 @@
 // test: the copies that a consumer builds from change events, and how they differ from their tables.
 import type { Cluster } from "../../../testing/index.ts";
 import { runMain } from "../../support/commands/run-main.ts";
+import { until } from "../../support/until.ts";
 import type { Envelope, Row } from "../change-reader.ts";
 import type { TestDatabase } from "../servers/database-server.ts";
 import { recordsOf, type TestWorker } from "../test-worker.ts";
@@ -38,7 +39,15 @@ export async function differences(db: TestDatabase, table: string, copy: readonl
 /** Runs a flag's `ottla connect` command as a shell would, and returns its exit code. */
 export async function runRepair({ worker }: TestWorker, command: string): Promise<number> {
   const words = command.match(/'[^']*'|\S+/g)!.map((word) => word.replaceAll("'", ""));
-  const { err, code } = await runMain([...words.slice(1), "--url", worker.localUrl]);
+  // A change that raises a flag can also start a snapshot, which has to finish first.
+  const { err, code } = await until(
+    "the end of the snapshot",
+    async () => {
+      const result = await runMain([...words.slice(1), "--url", worker.localUrl]);
+      return !result.err.includes("wait until its snapshot has finished") && result;
+    },
+    { intervalMs: 200 },
+  );
   // A command that leaves a flag says so, and the caller looks at the flags.
   if (code !== 0 && !err.includes("has ended with the flag")) throw new Error(`${command} failed: ${err}`);
   return code;
