@@ -153,6 +153,11 @@ it("reads a long number beside a field that accepts only bigints", () => {
   expect(read(codec, text)).toEqual(Array(40).fill({ id: long, at: 2 ** 60, end: 2 ** 61 }));
 });
 
+it("reads a lenient number beside a bigint that the schema transforms", () => {
+  const codec = json(z.object({ id: z.bigint().transform(String), at: z.number().catch(0) }));
+  expect(read(codec, `{"id":${long},"at":${2 ** 60}}`)).toEqual({ id: String(long), at: 2 ** 60 });
+});
+
 it("does not take a schema's changing output for the wish for a number", () => {
   let count = 0;
   const codec = json(z.object({ id: z.coerce.string(), number: z.number().default(() => ++count) }));

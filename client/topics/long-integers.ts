@@ -45,7 +45,7 @@ export const fitsNumber = (integer: string | bigint): boolean => String(Number(i
 /** JSON has no other way to write U+0000, so a text without this has no string that starts with it. */
 const mark = "\\u0000";
 
-/** Like `JSON.parse`, but an integer beyond 2^53 is a bigint. A reviver would take three times as long. */
+/** Like `JSON.parse`, but an integer beyond 2^53 is a bigint. A reviver would be far slower. */
 export function parseWithBigints(text: string, onBigint?: OnBigint): unknown {
   const marked = withMarkedIntegers(text, onBigint);
   if (marked === null) return JSON.parse(text);

@@ -72,11 +72,11 @@ export function validateExactly(
     integers.flatMap(({ path, integer }) => (missing.has(String(integer)) ? fieldOf(path) : [])),
   );
   let rounded = attemptWith(doubtful);
-  if (rounded.problem && !exact.problem) return exact.output;
   if (rounded.problem) {
     for (const { path } of rounded.problem.issues) doubtful.delete(fieldOf(path));
     rounded = attemptWith(doubtful);
   }
+  if (rounded.problem && !exact.problem) return exact.output;
   const expected = roughly(outputOf(rounded));
   const differs = (fields: readonly string[]): boolean => {
     const probe = attemptWith(doubtful, new Set(fields));
