@@ -18,7 +18,7 @@ it.for([
   [".*\\.pasword", "public.users.password", "public.admins.password"],
   ["public\\.(users|admins)\\.pasword", "public.users.password", "public.admins.password"],
   ["pubic.(users|admins).ssn", "public.users.ssn", "public.admins.ssn"],
-  [".*.password", "public.users.passwordHash", "public.admins.passwordHash"],
+  [".*.password", "public.users.passwordHash", "public.admins.passwordHash", "public.users.password_salt"],
   ["public[.]users[.]pasword", "public.users.password"],
   [".*[.]users.(password|tooken)", "public.users.token", "south.users.password"],
 ] as const)("the correction of %s hides %s and %s", ([pattern, ...names]) => {

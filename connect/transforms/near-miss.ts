@@ -96,8 +96,11 @@ export function correctionOf(pattern: string, name: readonly string[]): string {
     .reverse()
     .map((part, at) => [part, name.at(-1 - at)] as const);
   const [written, meant] = pairs.find(([part, other]) => part !== other?.toLowerCase()) ?? [];
-  const spelling = written && meant ? `change ${written} to ${meant}` : `make it match ${name.join(".")}`;
-  return repairOf(pattern, name) ?? spelling;
+  const repair = repairOf(pattern, name);
+  if (repair !== null || !written || !meant) return repair ?? `make it match ${name.join(".")}`;
+  // Other columns may have the word too.
+  const isWord = meant === name[2] && wordsOf(meant).includes(written);
+  return `change ${written} to ${isWord ? `[^.]*${written}[^.]*` : meant}`;
 }
 
 /**
